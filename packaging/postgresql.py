@@ -1,6 +1,7 @@
 """Get other versions of PostgreSQL for the tests: PostgreSQL from conda-forge, and pgBackRest from Debian.
 
     python packaging/postgresql.py 17      print the folder with the programs, which are installed if necessary
+    python packaging/postgresql.py s3      the same for MinIO, the S3 server for tests of backups
     python packaging/postgresql.py renew   lock the newest versions, for the processor of this machine
 
 The package contains none of them. The installation needs root, because the user postgres must reach the programs.
@@ -51,6 +52,7 @@ def renew() -> dict[str, object]:
     found = next(one for one in inputs.debian_packages(inputs.SUITE) if one["Package"] == "pgbackrest")
     return {
         **{version: inputs.newest_of_conda(f"postgresql={version}", *LIBRARIES) for version in VERSIONS},
+        "s3": inputs.newest_of_conda("minio-server"),
         "pgbackrest": {"version": found["Version"], "file": found["Filename"], "sha256": found["SHA256"]},
     }
 
@@ -60,7 +62,7 @@ def main() -> None:
     match sys.argv[1:]:
         case ["renew"]:
             LOCK.write_text(json.dumps(renew(), indent=1) + "\n")
-        case [version] if version in VERSIONS:
+        case [version] if version in {*VERSIONS, "s3"}:
             sys.stdout.write(f"{install(version)}\n")
         case _:
             sys.exit(__doc__)

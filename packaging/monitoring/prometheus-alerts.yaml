@@ -135,6 +135,30 @@ groups:
           summary: The scheduled backups of the cluster fail, or are late.
           next_step: See the reason with "quorate status".
 
+      - alert: QuoratePostgresqlBackupFails
+        expr: max by (cluster, group) (quorate_cluster_postgresql_backup_problem) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The backups of group {{ $labels.group }} have a problem.
+          next_step: See the reason with "quorate status".
+
+      - alert: QuoratePostgresqlBackupOld
+        expr: time() - max by (cluster, group) (quorate_cluster_postgresql_backup_timestamp_seconds) > 2 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Group {{ $labels.group }} has no backup from the last two days.
+          next_step: Make one with "quorate postgresql backup {{ $labels.group }}".
+
+      - alert: QuoratePostgresqlNotVerified
+        expr: time() - max by (cluster, group) (quorate_cluster_postgresql_verified_timestamp_seconds) > 32 * 86400
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: No backup of group {{ $labels.group }} was verified in the last 32 days.
+          next_step: Run "quorate postgresql verify {{ $labels.group }}", and set verify_schedule.
+
       - alert: QuorateUpgradeNotFinished
         expr: min by (cluster) (quorate_node_release) > max by (cluster) (quorate_cluster_functional_level)
         for: 1h

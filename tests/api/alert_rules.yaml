@@ -67,6 +67,12 @@ tests:
       - {series: 'quorate_cluster_replica_lag_seconds{cluster="bad", group="db", node="n2"}', values: 900x70}
       - {series: 'quorate_cluster_replica_lag_seconds{cluster="bad", group="db", node="n3"}', values: 900x70}
       - {series: 'quorate_cluster_replica_lag_bytes{cluster="good", group="db", node="n2"}', values: 4096x70}
+      - {series: 'quorate_cluster_postgresql_backup_problem{cluster="bad", group="db"}', values: 1x70}
+      - {series: 'quorate_cluster_postgresql_backup_problem{cluster="good", group="db"}', values: 0x70}
+      - {series: 'quorate_cluster_postgresql_backup_timestamp_seconds{cluster="bad", group="db"}', values: -200000x70}
+      - {series: 'quorate_cluster_postgresql_backup_timestamp_seconds{cluster="good", group="db"}', values: -90000x70}
+      - {series: 'quorate_cluster_postgresql_verified_timestamp_seconds{cluster="bad", group="db"}', values: -3000000x70}
+      - {series: 'quorate_cluster_postgresql_verified_timestamp_seconds{cluster="good", group="db"}', values: -700000x70}
     promql_expr_test:
       - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
         eval_time: 65m
@@ -83,6 +89,9 @@ tests:
           - {labels: '{alertname="QuorateNoQuorum", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateNodeDown", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateNodeWithoutMetrics", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuoratePostgresqlBackupFails", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuoratePostgresqlBackupOld", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuoratePostgresqlNotVerified", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateReplicaLags", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateReplicaStalled", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateResourceRestartsOften", cluster="bad"}', value: 1}

@@ -25,7 +25,7 @@ from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.incident import PhaseDurations
-from quorate.model.resources.replication import Lag
+from quorate.model.resources.replication import BackupTimes, Lag
 from quorate.runtime.clock import boot_time_s
 from quorate.schema.groups import MaintenanceRequest
 
@@ -185,7 +185,7 @@ async def prometheus(folder: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClie
 async def test_prometheus_gets_data_for_each_query_of_the_dashboard_and_the_alert_rules(
     rest: Rest, tmp_path: Path
 ) -> None:
-    await (await DatabaseGroup(rest.world).start()).details(1, lags={"node2": Lag()})
+    await (await DatabaseGroup(rest.world).start()).details(1, lags={"node2": Lag()}, backups=BackupTimes())
     panels = json.loads((MONITORING / "grafana-dashboard.json").read_text())["panels"]
     queries = {target["expr"] for panel in panels for target in panel["targets"]}
     for variable, value in VARIABLES.items():

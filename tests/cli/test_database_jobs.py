@@ -8,14 +8,17 @@ from pathlib import Path
 import msgspec
 import pytest
 from in_memory.command_line import CommandLine, command_line
+from in_memory.database_group import DatabaseGroup
 from in_memory.node_in_memory import cluster_spec
 
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseBackup, DatabaseJob, DatabaseJobRequest, FoundData
+from quorate.model.resources.replication import BackupTimes
 from quorate.wire.host_channel import ControlAnswer
 
 BACKUP = DatabaseBackup(name="20261220F", kind="full", ended_s=1.8e9, version="15", timeline=3, size_bytes=5 << 20)
+PLAN = DatabaseJob(is_done=True, backups=(BACKUP,), archived_s=1.8e9, reached=7, warnings=("it is odd",))
 RESTORED = DatabaseJob(is_done=True, found=FoundData(folder="/d.restored-1", version="15", next_commit_s=1.8e9))
 
 
@@ -45,7 +48,7 @@ def test_backup_asks_for_the_same_job_until_it_is_done(line: CommandLine) -> Non
 
 
 def test_restore_replaces_nothing_before_it_is_confirmed(line: CommandLine) -> None:
-    answer(line, DatabaseJob(is_done=True, backups=(BACKUP,)), RESTORED, RESTORED, RESTORED)
+    answer(line, PLAN, *(PLAN, PLAN, RESTORED) * 3, RESTORED)
     restore = ("postgresql", "restore", "db", "--to-time", "2027-01-15 09:00:00+01:00")
     revision = line.world.engine.engine.revision
     assert "would restore backup 20261220F" in line.run(*restore, "--preview")
@@ -70,7 +73,7 @@ def test_restore_does_not_begin_if_the_group_could_not_start_with_its_data(line:
 def test_restore_that_cannot_stop_the_group_names_the_remaining_commands(line: CommandLine) -> None:
     line.run("group", "start", "db")
     line.do(line.world.report_desired_states("db"))
-    answer(line, RESTORED)
+    answer(line, PLAN, PLAN, RESTORED, RESTORED)
     told = line.run("postgresql", "restore", "db", "--yes", "--timeout", "10ms", status=2)
     assert "quorate replica adopt db --node node1 --folder /d.restored-1, then quorate group start db" in told
     assert not line.world.view.replication
@@ -86,3 +89,40 @@ def test_adoption_is_recorded_only_if_the_node_has_found_the_data(line: CommandL
     assert not line.world.view.replication
     line.run(*adopt, "--yes", status=3)
     assert "restored with Barman" in line.run("history", "list")
+
+
+def test_restore_is_refused_if_a_running_primary_cannot_archive_its_commits(line: CommandLine) -> None:
+    line.run("group", "start", "db")
+    line.do(line.world.report_desired_states("db"))
+    line.world.control_answers += [ControlAnswer(0, problem="the share is full")] * 2
+    assert "commits_not_archived" in line.run("postgresql", "restore", "db", "--yes", status=2)
+    answer(line, PLAN, RESTORED, PLAN, PLAN, RESTORED)
+    for words, reached in (("lacks all unarchived commits", 0), ("has all commits up to 2027-01-1", 7)):
+        assert words in line.run("postgresql", "restore", "db", "--folder-only")
+        assert msgspec.convert(line.world.controlled[-1][2], DatabaseJobRequest).must_reach == reached
+
+
+def test_repository_is_taken_only_after_a_confirmation_and_verify_names_its_backup(line: CommandLine) -> None:
+    assert "question_not_answered" in line.run("postgresql", "take-repository", "db", status=2)
+    answer(line, PLAN, PLAN)
+    assert "writes to the repository" in line.run("postgresql", "take-repository", "db", "--yes")
+    assert "20261220F is verified" in line.run("postgresql", "verify", "db")
+    assert [msgspec.convert(body, DatabaseJobRequest).action for _, _, body in line.world.controlled] == [
+        "take",
+        "verify",
+    ]
+
+
+def test_status_has_the_ages_and_problems_of_backups_and_a_job_gets_the_own_timeline(line: CommandLine) -> None:
+    group = DatabaseGroup(line.world)
+    line.do(group.relies_on(1, 2, 3))
+    line.do(group.reports(2, highest=(4, 100)))
+    for node in (2, 3):
+        line.do(group.details(node, backups=BackupTimes(backup_s=1e9), backup_problem="no share"))
+    told = " ".join(line.run("status").split())
+    assert "have a problem on node2 and node3: no share" in told
+    assert "ago, never verified" in told
+    answer(line, PLAN)
+    line.run("postgresql", "restore", "db", "--preview")
+    request = msgspec.convert(line.world.controlled[0][2], DatabaseJobRequest)
+    assert (request.own_data, request.own_timeline, request.will_adopt) == ("d", 4, True)

@@ -93,6 +93,7 @@ ELSEWHERE: Final = {
     *("cluster backup", "cluster restore", "cluster upgrade", "diff", "events", "export", "fault-domain export"),
     *("group dependencies", "resource dependencies", "history diff", "history show", "support-bundle"),
     *("token create", "user certificate", "validate", "replica list", "postgresql backup", "postgresql backups"),
+    *("postgresql verify", "postgresql take-repository"),
 }
 """Commands that need files or a special cluster. They have tests of their own."""
 

@@ -20,6 +20,7 @@ from real_nodes.postgresql_replicas import (
     PORT,
     Replicas,
     Writers,
+    allow_alter_system,
     ask,
     at,
     change,
@@ -118,6 +119,7 @@ async def test_lasting_connection_is_renewed_when_it_is_lost_or_silent(replicas:
 @pytest.mark.root
 async def test_only_a_server_whose_main_process_hangs_is_not_alive(replicas: Replicas) -> None:
     first = replicas[1]
+    allow_alter_system(replicas)
     await first.create()
     await replicas.promote(1, 1)
     await ask(1, "ALTER SYSTEM SET superuser_reserved_connections = 0")

@@ -12,21 +12,27 @@ import pytest
 from in_soak import SEED
 from promises import check_nothing_lost
 from real_nodes.postgresql_backups import (
+    ROWS,
     adopt,
     archive_all,
     backup_after_gaps,
+    begin,
     copy_adopted,
     failure_of,
     identity_of,
     job,
     keep_repository,
+    problem_with,
     restored,
+    separate,
     use_repository,
+    write,
 )
 from real_nodes.postgresql_replicas import (
     LIMIT_S,
     Replicas,
     Writers,
+    allow_alter_system,
     ask,
     at,
     change,
@@ -36,40 +42,17 @@ from real_nodes.postgresql_replicas import (
 )
 from servers.postgresql_programs import programs_of
 
-from quorate.resources.postgresql.resource import Postgresql
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 pytestmark = pytest.mark.root
 
-ROWS = "SELECT string_agg(number::text, ' ' ORDER BY number) FROM written"
-
 
 @pytest.fixture
 async def replicas() -> AsyncIterator[Replicas]:
     async with three_replicas() as opened:
         yield opened
-
-
-async def begin(replicas: Replicas, *standbys: int) -> str:
-    """Start a database with a table and its first backup. Return its identity."""
-    await replicas[1].create()
-    await replicas.promote(1, 1)
-    await ask(1, "CREATE TABLE written (number int)")
-    await keep_repository(replicas[1])
-    for node in standbys:
-        await replicas[node].rebuild(at(1))
-    await replicas[1].acknowledge_by(tuple(f"n{node}" for node in standbys), min(len(standbys), 1))
-    return await identity_of(1)
-
-
-async def write(node: int, number: int, *, ends_file: bool = False) -> float:
-    """Write a row, and return a time after its commit."""
-    assert await ask(node, f"INSERT INTO written VALUES ({number})") == "INSERT 0 1\n"
-    if ends_file:
-        await ask(node, "SELECT pg_switch_wal()")
-    return float(await ask(node, "SELECT extract(epoch FROM clock_timestamp())"))
 
 
 async def stop_archiver(node: int, command: str = "false") -> None:
@@ -82,13 +65,6 @@ async def archive_is(node: int, command: str) -> None:
     async with asyncio.timeout(LIMIT_S):
         while await ask(node, "SHOW archive_command") != f"{command}\n":  # noqa: ASYNC110 - the server loads it
             await asyncio.sleep(0.02)
-
-
-async def problem_with(primary: Postgresql, words: str) -> None:
-    async with asyncio.timeout(LIMIT_S):
-        while words not in primary.problem():
-            await primary.followers()
-            await asyncio.sleep(0.05)
 
 
 async def as_postgres(folder: Path, command: str) -> None:
@@ -108,6 +84,7 @@ async def as_postgres(folder: Path, command: str) -> None:
 
 async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archived(replicas: Replicas) -> None:
     repository = use_repository(replicas, copy_from_backup=True)
+    allow_alter_system(replicas)
     data = await begin(replicas, 2)
     assert "restored from a backup" in lines_of(replicas[2])
     unfinished = f"%f-{'0' * 40}.lz4.pgbackrest.tmp"  # pgBackRest leaves such a file if it is killed
@@ -182,7 +159,7 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
     await archive_all(1)
 
     async def problem(**target: object) -> str:
-        failure = await failure_of(first, **target)
+        failure = await failure_of(first, must_reach=0, **target)
         assert not list(replicas.folder.glob("n1.*")), failure
         return failure
 
@@ -218,6 +195,7 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
 @pytest.mark.soak
 async def test_new_backup_is_made_if_no_node_has_the_files_that_the_archive_lacks(replicas: Replicas) -> None:
     use_repository(replicas, settings=["shared_buffers=16MB", "wal_keep_size=0"])
+    allow_alter_system(replicas)
     await begin(replicas)
     await stop_archiver(1, "true")
     for number in (1, 2, 3):
@@ -227,7 +205,7 @@ async def test_new_backup_is_made_if_no_node_has_the_files_that_the_archive_lack
     await replicas[1].offline()
     await replicas.promote(1, 2)
     await keep_repository(replicas[1])
-    assert "no restore can pass them" in lines_of(replicas[1])
+    assert "no restore can pass them" in replicas[1].details().backup_problem
     first, second = (one.name for one in (await job(replicas[1], "list")).backups)
     assert "the archive has a gap" in await failure_of(replicas[1], backup=first)
     found = await restored(replicas[1])
@@ -238,7 +216,7 @@ async def test_new_backup_is_made_if_no_node_has_the_files_that_the_archive_lack
 
 
 @pytest.mark.soak
-async def test_new_cluster_restores_from_a_repository_that_it_never_takes_over(replicas: Replicas) -> None:
+async def test_new_cluster_restores_from_a_repository_and_writes_only_after_a_hand_over(replicas: Replicas) -> None:
     use_repository(replicas)
     await begin(replicas)
     await write(1, 1)
@@ -249,6 +227,7 @@ async def test_new_cluster_restores_from_a_repository_that_it_never_takes_over(r
     await archive_all(1)
     await replicas[1].terminate()
 
+    separate(replicas[2])
     await replicas[2].create()
     await replicas.promote(2, 1)
     empty = await identity_of(2)
@@ -256,7 +235,8 @@ async def test_new_cluster_restores_from_a_repository_that_it_never_takes_over(r
     found = await restored(replicas[2])
     await replicas[2].offline()
     assert await adopt(replicas, 2, found.folder, 1, empty) == 6
-    await keep_repository(replicas[2])
+    await problem_with(replicas[2], "on n1 writes to the repository")
+    assert (await job(replicas[2], "take")).backups[-1].timeline == 6
     assert await ask(2, ROWS) == "1 2\n"
 
 
@@ -327,7 +307,7 @@ async def test_schedule_makes_backups_and_backups_can_be_turned_on_and_off(repli
     change(first, backup_options=[])
     await first.followers()
     await archive_all(1)
-    assert first.problem() == ""
+    assert first.problem() == first.details().backup_problem == ""
 
 
 @pytest.mark.soak
@@ -373,6 +353,7 @@ async def test_restore_has_every_acknowledged_commit_after_random_failures(repli
     """Primaries end with files that they have not archived, also before they have looked at the repository."""
     choose, writers = random.Random(f"{SEED} {version}"), Writers(2)
     use_repository(replicas, program_folder=str(programs_of(version)), copy_from_backup=choose.random() < 0.5)
+    allow_alter_system(replicas, version)
     await begin(replicas, 2, 3)
     primary, generation = 1, 1
     for _ in range(8):

@@ -151,6 +151,7 @@ async def test_node_tries_values_before_they_are_stored(replicas: Replicas) -> N
 @pytest.mark.root
 async def test_server_that_does_not_start_with_new_settings_uses_its_former_ones(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
+    first.own_file = replicas.folder / "host1/own"
     await replicas.start(2)
     for replica in (first, second):  # no test machine has reserved such pages
         change(replica, settings=["huge_pages=on", "huge_page_size=1GB", "work_mem=7MB"])
@@ -165,6 +166,7 @@ async def test_server_that_does_not_start_with_new_settings_uses_its_former_ones
     await until(lambda: not second.problem(), second)
 
     await first.terminate()
+    await first.open()  # its node has restarted
     with pytest.raises(ResourceFailed, match="shared memory"):
         await replicas.promote(1, 1)
     await first.terminate()

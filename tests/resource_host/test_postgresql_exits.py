@@ -7,7 +7,17 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from real_nodes.postgresql_replicas import LIMIT_S, PORT, Replicas, ask, at, change, three_replicas, watch_until
+from real_nodes.postgresql_replicas import (
+    LIMIT_S,
+    PORT,
+    Replicas,
+    allow_alter_system,
+    ask,
+    at,
+    change,
+    three_replicas,
+    watch_until,
+)
 
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resources.postgresql import lag, server
@@ -98,6 +108,7 @@ async def test_killed_query_is_named_and_does_not_count_against_the_node(
     replicas: Replicas, victim: str, kind: str, collects: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "OOM_SCORE_ADJ", 300)  # in a container, root may not be able to lower it
+    allow_alter_system(replicas)
     await replicas[1].create()
     await replicas.promote(1, 1)
     if collects:  # as in the packages for RHEL and SUSE

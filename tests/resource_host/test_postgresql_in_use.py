@@ -12,6 +12,7 @@ from real_nodes.postgresql_replicas import (
     LIMIT_S,
     PORT,
     Replicas,
+    allow_alter_system,
     ask,
     at,
     change,
@@ -173,6 +174,7 @@ def test_replica_with_a_long_backlog_does_not_count_unless_it_is_the_best() -> N
 
 async def test_alter_system_cannot_end_the_replication(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
+    allow_alter_system(replicas)
     await replicas.start(2)
 
     async def alter_system(node: int, *settings: str) -> None:

@@ -20,6 +20,7 @@ from real_nodes.postgresql_replicas import (
     PORT,
     Replicas,
     Writers,
+    allow_alter_system,
     ask,
     at,
     change,
@@ -244,6 +245,7 @@ async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_s
     settings = ["shared_buffers=16MB", "ssl=on", *(f"ssl_{name}_file={file}" for name, file in files.items())]
     for replica in (first, second):
         change(replica, settings=[*settings], access=["hostssl template1 all all cert", "host all all all trust"])
+    allow_alter_system(replicas)
     await replicas.start(2)
     assert (await ask(1, CHECK)).startswith("SCRAM-SHA-256$1:"), "a replica logs in several times during a takeover"
 

@@ -18,11 +18,16 @@ from msgspec.structs import replace
 from servers.postgresql_programs import DEFAULTS
 
 from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
-from quorate.resources.postgresql.backups.backups import Backups
+from quorate.model.resources.replication import BackupTimes
+from quorate.resources.postgresql.backups.backups import ARCHIVER, Backups, is_verification_due
 from quorate.resources.postgresql.backups.catalog import read_catalog, read_history
-from quorate.resources.postgresql.backups.keeper import Keeper, due_kind, read_log
+from quorate.resources.postgresql.backups.keeper import due_kind
+from quorate.resources.postgresql.backups.other_data import Origin
+from quorate.resources.postgresql.backups.record import BackupRecord
+from quorate.resources.postgresql.backups.writer import Writer, access, last_timeline
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.session import Row
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, Program, Sandbox
 from quorate.sdk.memory import MemoryContext, MemoryProcesses, MemorySandbox, World
@@ -34,8 +39,11 @@ PGBACKREST = """#!/bin/sh
 here=${0%/*}; shift 2; echo "$*" >>$here/calls
 case "$*" in
 *info) cat $here/info ;;
+*stanza-upgrade) sed -i 's/-id": 6/-id": 7/' $here/info ;;
 *backup) cp $here/later $here/info ;;
-*repo-ls*) cat $here/names ;;
+*repo-ls*) cat $here/names; echo; ls $here | grep writer || true ;;
+*repo-get*writer) cat $here/quorate.writer ;;
+*archive-push*writer) cp "$4" $here ;;
 *repo-get*) printf '1\\t0/300028\\tno target\\n' ;;
 *archive-get*) exit $(cat $here/get) ;;
 *archive-push*) exit $(cat $here/push) ;;
@@ -86,6 +94,18 @@ class Shells(MemoryProcesses):
         return Shell(World(), [], on_empty)
 
 
+class Primary(Server):
+    """Answers as a primary of timeline 2. Timeline 1 has ended in file 3, and the primary writes to file 5."""
+
+    @override
+    async def query(self, *statements: str, kind: str = "", limit_s: float = 0) -> list[Row]:
+        if statements == (ARCHIVER,):
+            return [("t", "0", "f", "f")]
+        if "restore_point" in statements[0]:
+            return [(str(5 * MIB),)]
+        return [("7", "2", str(5 * MIB), str(MIB), "1\t0/300028\n", "000000020000000000000004")]
+
+
 class Node:
     """The backups of one replica, whose data have the identity 7."""
 
@@ -109,7 +129,7 @@ class Node:
         self.context, folders = MemoryContext({}, World()), Folders("id")
         self.context.processes = Shells(World())
         folders.run, folders.programs = folder / "run", self.programs
-        process = Server(self.context, self.settings, folders.run, lambda: None, lambda: self.programs, lambda: "15")
+        process = Primary(self.context, self.settings, folders.run, lambda: None, lambda: self.programs, lambda: "15")
         self.backups = Backups(self.context, folders, process, lambda: self.settings)
 
     def prepare(self, **files: str) -> None:
@@ -124,15 +144,22 @@ class Node:
         return [line for line in (self.programs / "calls").read_text().splitlines() if word in line]
 
     async def keep(self) -> None:
-        """Let a primary of timeline 2 work. Timeline 1 has ended in file 3, and the primary writes to file 5."""
+        """Let a new primary do its work."""
         await self.backups.before_promotion()
-        log = read_log(("7", "2", str(5 * MIB), str(MIB), "1\t0/300028\n", "000000020000000000000004"))
-        await Keeper(self.context, self.backups._repository, self.backups.other_data).work(log)
+        await self.backups.step()
+        await self.finish()
+
+    async def finish(self) -> None:
+        await asyncio.gather(*filter(None, [self.backups._work]), *self.backups._jobs.running())
+
+    async def archive(self, file: str) -> int | None:
+        script = f"cd {self.data} && sh ../run/pgbackrest-archive pg_wal/{file} {file}"
+        return (await self.backups._repository.shell(script)).exit_code
 
     async def restore(self, name: str, target: RestoreTarget, action: Any = "restore") -> DatabaseJob:
         request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=name, action=action, target=target))
         await self.backups.job(request)
-        await asyncio.gather(*self.backups._tasks)
+        await self.finish()
         return msgspec.convert(await self.backups.job(request), DatabaseJob)
 
 
@@ -154,10 +181,14 @@ async def test_primary_archives_what_is_missing_and_makes_a_backup_only_after_a_
     node.prepare(info=info(("full", 1, 1, 0)), later=info(("full", 1, 1, 0), ("incr", 2, 5, 9)), names=names)
     (node.data / "pg_wal" / missing).write_bytes(bytes(8) + (2 * MIB).to_bytes(8, sys.byteorder))
     await node.keep()
-    assert ([call[-24:] for call in node.calls("push")], node.calls("backup")) == ([missing], [])
+    assert ([call[-24:] for call in node.calls("/00000001") if "push" in call], node.calls("backup")) == ([missing], [])
     (node.data / "pg_wal" / missing).write_bytes(bytes(16))  # the server has prepared it, and never filled it
     await node.keep()
     assert node.calls("backup") == ["--repo=1 --type=incr --no-expire-auto backup"]
+    assert "no restore can pass them from backup full1" in node.backups.problem
+    assert node.calls("/00000002.history"), "the repository has never got this file"
+    await node.restore("a", RestoreTarget(), "backup")
+    assert not node.backups.problem
 
 
 async def test_primary_makes_the_backup_that_the_schedule_has_missed(tmp_path: Path) -> None:
@@ -166,16 +197,17 @@ async def test_primary_makes_the_backup_that_the_schedule_has_missed(tmp_path: P
     node.prepare(info=info(("full", 2, 5, 9)), later=info(("full", 2, 5, 9), ("incr", 2, 5, 9e9)))
     for _ in range(2):
         await node.keep()
-        assert node.calls("backup") == ["--repo=1 --type=incr backup"]
+        assert node.calls("expire") == ["--repo=1 --type=incr --no-expire-auto backup", "--repo=1 expire"]
 
 
 async def test_stanza_is_upgraded_only_for_data_that_an_adoption_has_given_up(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.prepare(info=info(("full", 1, 1, 0), data=6), later=info(("full", 2, 5, 9)))
-    with pytest.raises(ResourceFailed, match="belongs to another database"):
-        await node.keep()
+    await node.keep()
+    assert "belongs to another database" in node.backups.problem
     await node.backups.other_data.put_in_place(node.settings, Adoption(1, "", ("6",), 1))
     await node.keep()
+    await node.restore("a", RestoreTarget(), "take")
     assert node.calls("stanza") == ["stanza-upgrade"]
     assert node.calls("backup") == ["--repo=1 --type=full --no-expire-auto backup"]
 
@@ -198,8 +230,8 @@ async def test_archive_keeps_its_own_files_of_earlier_timelines(
     node.prepare(get=str(get), push=str(push))
     (node.data / "pg_wal/00000003.history").touch()
     await node.backups.before_promotion()
-    script = f"cd {node.data} && sh {tmp_path}/run/pgbackrest-archive pg_wal/{file} {file}"
-    assert ((await node.backups._repository.shell(script)).exit_code, len(node.calls("push"))) == (status, pushes)
+    await node.backups._repository.let_archiver("write")
+    assert (await node.archive(file), len(node.calls("push"))) == (status, pushes)
 
 
 async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_former_data(tmp_path: Path) -> None:
@@ -260,3 +292,90 @@ async def test_data_that_are_not_ready_cannot_be_adopted(tmp_path: Path, file: s
     (tmp_path / file).touch()
     with pytest.raises(ResourceFailed, match=words):
         await node.backups.other_data.put_in_place(node.settings, Adoption(1))
+
+
+@pytest.mark.parametrize(
+    ("known", "writer", "origin", "allowed", "timeline"),
+    [
+        ({}, None, Origin(), "write", 6),  # version 1.0.0 has written the repository
+        ({}, None, Origin(number=1, given_up=("7",)), "write", 6),
+        ({}, None, Origin(number=2, given_up=("7", "5")), "read", 6),
+        ({}, None, Origin(number=1), "read", 6),
+        ({"only_reads": True}, None, Origin(), "read", 0),
+        ({"timeline": 3, "backup": "other"}, None, Origin(), "missing", 6),
+        ({"timeline": 3}, Writer(id="own", timeline=4), Origin(), "write", 6),
+        ({"timeline": 3}, Writer(id="own", timeline=4, foreign_timeline=5), Origin(), "write", 4),
+        ({"timeline": 3}, Writer(id="other", timeline=4), Origin(), "read", 3),
+        ({}, Writer(id="other", timeline=4), Origin(), "read", 4),
+    ],
+)
+def test_only_the_recorded_resource_writes_and_each_restores_its_own_timeline(
+    known: dict[str, Any], writer: Writer | None, origin: Origin, allowed: str, timeline: int
+) -> None:
+    record, catalog = BackupRecord(writer="own", **known), read_catalog(info(("full", 1, 1, 0)))
+    assert (access(record, writer, catalog, "7", origin), last_timeline(record, writer, 6)) == (allowed, timeline)
+
+
+async def test_reader_archives_nothing_until_it_takes_the_repository(tmp_path: Path) -> None:
+    node, file = Node(tmp_path), "000000020000000000000004"
+    node.prepare(info=info(("full", 2, 5, 9)), **{"quorate.writer": '{"id": "x", "name": "shop", "timeline": 3}'})
+    await node.keep()
+    assert "shop writes to the repository" in node.backups.problem
+    with pytest.raises(ResourceFailed, match="a timeline that this database would use"):
+        await node.restore("a", RestoreTarget(), "take")
+    assert (await node.archive(file), node.calls("push"), node.calls("backup")) == (0, [], [])
+    node.prepare(**{"quorate.writer": "damaged"})
+    await node.restore("b", RestoreTarget(), "take")
+    assert (await node.archive(file), len(node.calls(file)), node.backups.problem) == (0, 1, "")
+
+
+async def test_node_that_sees_another_repository_says_so_and_begins_no_new_one(tmp_path: Path) -> None:
+    first, second = Node(tmp_path / "1"), Node(tmp_path / "2")
+    second.context.stored_values = first.context.stored_values
+    for node, text in ((first, info(("full", 2, 5, 9))), (second, info())):
+        node.prepare(info=text)
+        await node.keep()
+    assert "is not the one with the earlier backups" in second.backups.problem
+    assert not second.calls("push")
+    for node in (first, second):
+        await node.backups.stop_primary()
+        for _ in range(2):
+            await node.backups._watch(runs=True)
+    assert (first.backups.problem, "not the one that the primary writes to" in second.backups.problem) == ("", True)
+    with pytest.raises(ResourceFailed, match="lacks the newest backup, full5"):
+        await second.restore("a", RestoreTarget(), "plan")
+
+
+async def test_restore_fails_if_it_ends_before_the_commits_that_the_primary_has_archived(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.prepare(info=info(("full", 2, 5, 9)), names="00000002.history", said="shutdown at recovery target")
+    await node.keep()
+    with pytest.raises(ResourceFailed, match="the archive has a gap"):
+        await node.restore("a", RestoreTarget())
+
+
+async def test_verification_is_recorded_and_leaves_no_folder(tmp_path: Path) -> None:
+    node, works = Node(tmp_path), "#!/bin/sh\n"
+    node.settings = replace(node.settings, verify_schedule="@yearly")
+    node.prepare(info=info(("full", 2, 5, 9)), names="00000002.history", said="shutdown at recovery target")
+    node.prepare(pg_isready=works, pg_checksums=works, pg_dumpall=f"{works}exit 1")
+    await node.keep()
+    await node.backups.step()
+    await node.finish()
+    assert "the verification has failed" in node.backups.problem
+    assert (node.backups.times, node.other_folders()) == (BackupTimes(backup_s=10), [])
+    node.prepare(pg_dumpall=works)
+    done = await node.restore("a", RestoreTarget(), "verify")
+    assert node.backups.times == BackupTimes(backup_s=10, verified_s=done.archived_s)
+    assert (node.backups.problem, node.other_folders()) == ("", [])
+
+
+def test_verification_is_due_once_and_after_a_failure_again_six_hours_later() -> None:
+    at_s = datetime(2026, 12, 20, 2).astimezone().timestamp()
+    for record, due in ((BackupRecord(verified_s=at_s), [24]), (BackupRecord(verify_failed_s=at_s), [6, 24])):
+        assert [hours for hours in (1, 6, 24) if is_verification_due("0 2 * * *", record, at_s + hours * 3600)] == due
+
+
+async def test_disk_work_of_several_tasks_does_not_look_like_a_hanging_disk(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    assert await asyncio.gather(*(node.backups.other_data.origin(str(node.data)) for _ in range(3))) == [Origin()] * 3

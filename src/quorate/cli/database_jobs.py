@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 import time
 from typing import Final, NoReturn
 
@@ -9,7 +10,7 @@ from quorate.cli.questions import ask
 from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import say
 from quorate.model.problems import Refused, error, warning
-from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest
+from quorate.model.resources.database_jobs import DATABASE_TYPE, DatabaseJob, DatabaseJobRequest
 from quorate.schema.groups import AdoptionRequest
 from quorate.schema.objects import GroupView
 
@@ -32,6 +33,17 @@ def run_job(session: Session, node: str, request: DatabaseJobRequest) -> Databas
     return job
 
 
+def archive_commits(session: Session, group: str, *, is_needed: bool) -> DatabaseJob:
+    """Let the primary archive all its commits. If that `is_needed`, raise Refused if a running primary cannot."""
+    found = session.fetch(GroupView, "groups", group)
+    try:
+        return run_job(session, found.owner, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="archive"))
+    except Refused as refusal:
+        if is_needed and any(one.type == DATABASE_TYPE and one.state == "online" for one in found.resources):
+            raise Refused([error("commits_not_archived", group=group, why=refusal.problems[0].what)]) from None
+        return DatabaseJob()
+
+
 def confirm_adoption(group: str, node: str, folder: str) -> None:
     """Ask before data are replaced. Raise Refused unless the user agrees."""
     say(f"The data in {folder} on {node} will replace the data of group {group} on all nodes.", err=True)
@@ -51,6 +63,7 @@ def require_adoptable(session: Session, group: str, node: str) -> None:
 def use_restored(session: Session, group: str, node: str, folder: str, steps: str) -> NoReturn:
     """Stop the group, and start it with the data in the folder. If that is cut short, name the `steps` that do it."""
     require_adoptable(session, group, node)  # the restore can have taken hours
+    run_job(session, node, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=folder))
     session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, folder=folder)
     try:
         session.change("POST", "groups", group, "stop")  # the adoption is refused if that has not worked

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from quorate.model.shown_text import listed, readable
+from datetime import UTC, datetime
+
+from quorate.model.resources.replication import BackupTimes
+from quorate.model.shown_text import listed, readable, time_span
 from quorate.output.page import Section, Table
 from quorate.schema.objects import GroupView, ReplicationView, ReplicaView
 
@@ -15,17 +18,27 @@ def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
     heads = ("node", "replica", "behind", "note")
     shown = [column for column in range(len(heads)) if any(row[column] for row in rows)]
     table = Table(tuple(heads[at] for at in shown), tuple(tuple(row[at] for at in shown) for row in rows))
-    return (Section(f"Replicas of resource {found.resource}", sentences=(found.acknowledged,), table=table),)
+    sentences = (found.acknowledged, *([f"backups: {_backups_text(found.backups)}"] if found.backups else []))
+    return (Section(f"Replicas of resource {found.resource}", sentences=sentences, table=table),)
 
 
 def replicas_summary(groups: tuple[GroupView, ...], title: str) -> tuple[Section, ...]:
     """Return a section with one row for each group that has replicas; nothing if no group has any."""
     rows = tuple(
-        (group.name, ", ".join(map(_in_short, group.replication.replicas)))
+        (group.name, ", ".join(map(_in_short, group.replication.replicas)), _backups_text(group.replication.backups))
         for group in groups
         if group.replication is not None
     )
-    return (Section(title, table=Table(("group", "replicas"), rows)),) if rows else ()
+    heads = ("group", "replicas", "backups")[: 3 if any(row[2] for row in rows) else 2]
+    return (Section(title, table=Table(heads, tuple(row[: len(heads)] for row in rows))),) if rows else ()
+
+
+def _backups_text(times: BackupTimes | None) -> str:
+    if times is None:
+        return ""
+    now_s = datetime.now(UTC).timestamp()
+    verified = f"verified {time_span(now_s - times.verified_s)} ago" if times.verified_s else "never verified"
+    return f"last {time_span(now_s - times.backup_s)} ago, {verified}" if times.backup_s else "none"
 
 
 def _in_short(replica: ReplicaView) -> str:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, assert_never
 
 from quorate.model.base import replace
 from quorate.model.resources.copies import stored_id
+from quorate.model.resources.replication import DETAIL_TEXTS
 from quorate.model.secret_mask import SecretMask
 from quorate.runtime.overriding import override
 from quorate.wire import host_channel as channel
@@ -73,7 +74,7 @@ class KnownSecrets:
                 return replace(report, text=self._shown(report.resource_id, report.text, LOG_TEXT_LIMIT))
             case channel.ReplicaReport():
                 hide = partial(self._shown, report.resource_id)
-                texts = {name: hide(getattr(report.details, name)) for name in ("stall", "progress", "start_fault")}
+                texts = {name: hide(getattr(report.details, name)) for name in DETAIL_TEXTS}
                 details = replace(report.details, **texts)
                 return replace(report, problem=hide(report.problem), details=details)
             case channel.CommandRefused():

@@ -20,10 +20,14 @@ class DiskNotResponding(Exception):
 
 
 class DiskWork:
-    """Runs work on one disk in a separate thread. `name` is the name of the disk in error messages."""
+    """Runs work on one disk in a separate thread. `name` is the name of the disk in error messages.
 
-    def __init__(self, name: str, limit_s: float) -> None:
+    If it `is_shared` by several tasks, work waits for earlier work. Otherwise a busy disk counts as not answering.
+    """
+
+    def __init__(self, name: str, limit_s: float, *, is_shared: bool = False) -> None:
         self._name = name
+        self._wait_s = limit_s if is_shared else 0.0
         self._limit_s = limit_s
         self._busy: asyncio.Future[Any] | None = None
 
@@ -32,8 +36,9 @@ class DiskWork:
 
         Raises DiskNotResponding if the disk does not answer in time, and all exceptions of `work`.
         """
-        if self._busy is not None and not self._busy.done():
-            raise DiskNotResponding(f"{self._name} does not answer")
+        while self._busy is not None and not self._busy.done():
+            if not self._wait_s or not (await asyncio.wait({self._busy}, timeout=self._wait_s))[0]:
+                raise DiskNotResponding(f"{self._name} does not answer")
         self._busy = done = start_thread(work, self._name, daemon=True)
         try:
             async with asyncio.timeout(self._limit_s):  # `wait_for` of Python 3.11 can hide a cancellation

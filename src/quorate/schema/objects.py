@@ -12,7 +12,7 @@ from quorate.model.base import Value
 from quorate.model.problems import Problem
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replication import Lag, ReplicaRole
+from quorate.model.resources.replication import BackupTimes, Lag, ReplicaRole
 from quorate.model.resources.workload import GroupState, ShownResourceState
 from quorate.model.topology import InterfaceState, NetworkState
 
@@ -216,6 +216,8 @@ class ReplicationView(Value, frozen=True, kw_only=True):
     replicas: tuple[ReplicaView, ...]
     commits_wait: bool = False
     """True if fewer replicas follow the primary than the property `required_standbys` demands."""
+    backups: BackupTimes | None = None
+    """None if the database makes no backups."""
 
 
 class CopyView(Value, frozen=True, kw_only=True):

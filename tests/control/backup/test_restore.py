@@ -32,6 +32,7 @@ from quorate.model.membership import MemberRecord
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Severity
 from quorate.model.records import Put
+from quorate.model.resources.database_jobs import BACKUP_RECORD
 from quorate.model.resources.group_data import GroupData, StoredValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
@@ -202,7 +203,9 @@ async def test_deleted_object_gets_its_keys_back_and_an_existing_one_keeps_newer
         group = world.group_id(name)
         saved[name] = prefix + (group if prefix == keys.GROUP_DATA else next(iter(world.view.resources_of[group])))
     old, new = (GroupData(keys={"a": StoredValue(value=value, version=1)}) for value in (b"old", b"new"))
-    await world.put(*((key, old) for key in saved.values()))
+    # A restored database must not write to the repository of the original.
+    writer = {BACKUP_RECORD: old.keys["a"]} if prefix == keys.STORED_VALUES else {}
+    await world.put(*((key, replace(old, keys=old.keys | writer)) for key in saved.values()))
     archive = await kept(world)
     await world.put((saved["web"], new))
     await run(world, lambda v, o: delete_group(v, "mail", o, with_resources=True))

@@ -17,9 +17,11 @@ from real_nodes.postgresql_replicas import LIMIT_S, Replicas, ask, at, change
 from quorate.model.resources.database_jobs import JOB_VERB, DatabaseJob, DatabaseJobRequest, FoundData, RestoreTarget
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.postgresql.resource import Postgresql
+from quorate.sdk.memory import MemoryContext, MemoryValues
 from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import ResourceFailed
 
+ROWS = "SELECT string_agg(number::text, ' ' ORDER BY number) FROM written"
 _NUMBERS = itertools.count(1)
 UPGRADE_PAGE = Path(__file__).parents[3] / "docs/howto/postgresql-upgrade.md"
 
@@ -34,6 +36,12 @@ def use_repository(replicas: Replicas, *options: str, **properties: PropertyValu
     for node in (1, 2, 3):
         change(replicas[node], backup_options=given, **{"backup_schedule": "", "full_backup_schedule": ""} | properties)
     return folder
+
+
+def separate(replica: Postgresql) -> None:
+    """Let a replica belong to a resource of its own."""
+    assert isinstance(replica.context, MemoryContext)
+    replica.context.stored_values = MemoryValues()
 
 
 async def job(replica: Postgresql, action: Any, **details: Any) -> DatabaseJob:
@@ -52,9 +60,9 @@ async def failure_of(replica: Postgresql, **target: Any) -> str:
     return str(raised.value)
 
 
-async def restored(replica: Postgresql, **target: Any) -> FoundData:
+async def restored(replica: Postgresql, must_reach: int | None = None, **target: Any) -> FoundData:
     """Restore beside the data of a replica. That must work."""
-    done = await job(replica, "restore", target=RestoreTarget(**target))
+    done = await job(replica, "restore", target=RestoreTarget(**target), must_reach=must_reach)
     assert done.found is not None
     return done.found
 
@@ -126,3 +134,30 @@ def upgrade_scripts(old: Path, new: Path, data: str) -> tuple[str, str]:
         for command in re.findall(r"```sh\n# as postgres.*\n(.*)\n```", UPGRADE_PAGE.read_text())
     )
     return prepare, upgrade
+
+
+async def begin(replicas: Replicas, *standbys: int) -> str:
+    """Start a database with a table and its first backup. Return its identity."""
+    await replicas[1].create()
+    await replicas.promote(1, 1)
+    await ask(1, "CREATE TABLE written (number int)")
+    await keep_repository(replicas[1])
+    for node in standbys:
+        await replicas[node].rebuild(at(1))
+    await replicas[1].acknowledge_by(tuple(f"n{node}" for node in standbys), min(len(standbys), 1))
+    return await identity_of(1)
+
+
+async def write(node: int, number: int, *, ends_file: bool = False) -> float:
+    """Write a row, and return a time after its commit."""
+    assert await ask(node, f"INSERT INTO written VALUES ({number})") == "INSERT 0 1\n"
+    if ends_file:
+        await ask(node, "SELECT pg_switch_wal()")
+    return float(await ask(node, "SELECT extract(epoch FROM clock_timestamp())"))
+
+
+async def problem_with(primary: Postgresql, words: str) -> None:
+    async with asyncio.timeout(LIMIT_S):
+        while words not in primary.details().backup_problem:
+            await primary.followers()
+            await asyncio.sleep(0.05)

@@ -12,14 +12,14 @@ from pathlib import Path
 from typing import Final
 
 from real_nodes.hosted_processes import hosted_processes
-from servers.postgresql_programs import PROGRAM_FOLDER, PROGRAMS
+from servers.postgresql_programs import PROGRAM_FOLDER, PROGRAMS, VERSION
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resource_host.facilities.authority import DerivedAuthority
-from quorate.resources.postgresql.manifest import MANIFEST
+from quorate.resources.postgresql.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.resource import Postgresql
-from quorate.sdk.memory import MemoryContext, World
+from quorate.sdk.memory import MemoryContext, MemoryValues, World
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition
 
 PORT: Final = 20_000 + os.getpid() % 10_000  # two clones of the project can run this file at the same time
@@ -63,12 +63,14 @@ class Replicas:
         return self._nodes[node]
 
     async def open(self) -> None:
+        values = MemoryValues()
         for number in (1, 2, 3):
             replica = self._nodes[number] = postgresql(number, self.folder)
             own = self.folder / f"host{number}"
             own.mkdir()
             processes = hosted_processes(own, log=lambda line, number=number: print(f"n{number}: {line}"))  # type: ignore[misc]
             replica.context.processes = self._end.enter_context(processes)  # type: ignore[misc]
+            replica.context.stored_values = values  # type: ignore[misc]
             await replica.open()
 
     async def close(self) -> None:
@@ -80,6 +82,7 @@ class Replicas:
     async def promote(self, node: int, generation: int, *members: int) -> None:
         """Bring a replica online as primary, while the others begin to follow it."""
         names = tuple(f"n{member}" for member in members)
+        self[node].context.token = generation  # type: ignore[misc]
         self[node].promotion = Promotion(generation, names, 1 if members else 0)
         await asyncio.gather(self[node].online(), *(self[member].stand_by(at(node)) for member in members))
 
@@ -210,6 +213,12 @@ def change(replica: Postgresql, **properties: PropertyValue) -> None:
     """Change properties, as the resource host does."""
     assert isinstance(replica.context, MemoryContext)
     replica.context.properties = {**replica.context.properties, **properties}
+
+
+def allow_alter_system(replicas: Replicas, version: str = VERSION) -> None:
+    """Let a test use ALTER SYSTEM, which is turned off from PostgreSQL 17. Call this before the servers start."""
+    for node in (1, 2, 3) if version >= "17" else ():
+        change(replicas[node], settings=[*replicas[node].read_settings(Settings).settings, "allow_alter_system=on"])
 
 
 async def watch_until(replica: Postgresql, node: int, statement: str, answer: str) -> None:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import msgspec
 
 from quorate.api.call import Call
-from quorate.control.groups.adoption import database_of
+from quorate.control.groups.adoption import database_of, own_history
 from quorate.core.reasons import node_name
+from quorate.model.base import replace
 from quorate.model.problems import Refused, error
 from quorate.model.resources.database_jobs import JOB_VERB, DatabaseJob, DatabaseJobRequest
 
@@ -18,6 +19,8 @@ async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
     """
     context, request = call.context, call.body
     spec = database_of(context.view, request.group)
+    data, timeline = own_history(context.view, spec)
+    request = replace(request, own_data=data, own_timeline=timeline)
     answer = await context.control(spec.id, JOB_VERB, msgspec.to_builtins(request))
     if answer.problem:
         node = node_name(context.view, context.node)

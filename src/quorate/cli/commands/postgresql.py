@@ -5,11 +5,15 @@ from __future__ import annotations
 import secrets
 import shlex
 from datetime import datetime
+from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.session import Session, changes, not_empty, reads
+from quorate.cli.session import Session, changes, not_empty, print_problem, reads
 from quorate.cli.terminal import print_page, say
+
+if TYPE_CHECKING:
+    from quorate.model.resources.database_jobs import DatabaseJob, RestoreTarget
 
 
 @click.group()
@@ -68,6 +72,59 @@ def backups(session: Session, group: str) -> None:
     print_page(Page((Section(table=Table(("backup", "kind", "ended", "version", "timeline", "database"), rows)),)))
 
 
+@postgresql.command()
+@click.argument("group", metavar="GROUP")
+@reads
+def verify(session: Session, group: str) -> None:
+    r"""Prove that the newest backup can be restored.
+
+    The primary's node restores it with all commits into a scratch directory. It starts this copy without network or
+    archiving, reads all tables, and deletes it. The property `verify_schedule` does the same on a schedule.
+
+    \b
+    Example:
+      quorate postgresql verify db
+    """
+    from quorate.cli.database_jobs import owner_of, run_job
+    from quorate.model.resources.database_jobs import DatabaseJobRequest
+
+    request = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="verify")
+    job = run_job(session, owner_of(session, group), request)
+    if session.as_json:
+        return session.print_json(job)
+    say(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
+
+
+@postgresql.command("take-repository")
+@click.argument("group", metavar="GROUP")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@reads
+def take_repository(session: Session, group: str, yes: bool) -> None:
+    r"""Make a database the writer of its backup repository.
+
+    Run this when a restored database replaces the original, and never after a rehearsal. The previous writer can then
+    only read the repository.
+
+    \b
+    Example:
+      quorate postgresql take-repository db
+    """
+    from quorate.cli.database_jobs import owner_of, run_job
+    from quorate.cli.questions import ask
+    from quorate.model.problems import Refused, error
+    from quorate.model.resources.database_jobs import DatabaseJobRequest
+
+    node = owner_of(session, group)
+    if not yes:
+        effect = f"The previous writer will make no more backups, and those of group {group} will expire its old ones"
+        if ask(f"{effect}. To go on, type the name of the group", "--yes") != group:
+            raise Refused([error("repository_not_confirmed", group=group)])
+    job = run_job(session, node, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="take"))
+    if session.as_json:
+        return session.print_json(job)
+    say(f"{group}: writes to the repository; its newest backup is {job.backups[-1].name}")
+
+
 def _time_text(time_s: float) -> str:
     return datetime.fromtimestamp(time_s).astimezone().isoformat(" ", "seconds")
 
@@ -85,6 +142,19 @@ def _read_time(text: str) -> float:
             [error("value_form", parameter="--to-time", problem=problem, command="quorate postgresql restore")]
         )
     return time_s
+
+
+def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> None:
+    """Say up to which moment a restore goes. `archived_s` is 0 unless the primary has just archived all commits."""
+    if target.name:
+        say(f"The restore ends at the restore point {target.name}.")
+    elif target.time_s:
+        say(f"The restore ends at {_time_text(target.time_s)}.")
+    elif archived_s and target.is_newest:
+        say(f"The restore has all commits up to {_time_text(archived_s)}. Later ones can be missing.")
+    else:
+        last = _time_text(plan.archived_s or plan.backups[0].ended_s)
+        say(f"The restore ends with the archive, which got its last WAL at {last}. It lacks all unarchived commits.")
 
 
 @postgresql.command()
@@ -116,7 +186,7 @@ def _read_time(text: str) -> float:
     "--timeline",
     type=click.IntRange(1, 0xFFFFFFFF),
     metavar="NUMBER",
-    help="Follow this timeline, to get commits that an earlier restore has dropped. Default: the newest one.",
+    help="Follow this timeline, to get commits that an earlier restore has dropped. Default: the group's own.",
 )
 @click.option(
     "--node", default="", callback=not_empty, metavar="NODE", help="Restore on this node. Default: the group's owner."
@@ -141,15 +211,25 @@ def restore(
     One node restores into a new folder, while the database keeps running. Then the command asks you, stops the group,
     and starts it with the restored data. This node keeps its present data, and all other replicas get a new copy.
 
-    Without a target, it restores the whole archive. The command always waits, even without --wait.
+    Without a target, it restores all commits: a running primary first archives them. The command always waits, even
+    without --wait.
 
     \b
     Example:
       quorate postgresql restore db --to-time '2026-12-24 18:30:00' --reason "orders were deleted"
     """
-    from quorate.cli.database_jobs import confirm_adoption, owner_of, require_adoptable, run_job, use_restored
+    from quorate.cli.database_jobs import (
+        archive_commits,
+        confirm_adoption,
+        owner_of,
+        require_adoptable,
+        run_job,
+        use_restored,
+    )
     from quorate.cli.session import refuse_options
-    from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget
+    from quorate.model.base import replace
+    from quorate.model.problems import warning
+    from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
 
     if time_s:
         refuse_options("with --to-time", "name")
@@ -158,12 +238,25 @@ def restore(
     if not folder_only:
         require_adoptable(session, group, node)
     request = DatabaseJobRequest(
-        group=group, id=secrets.token_hex(4), action="plan" if session.preview else "restore", target=target
+        group=group, id=secrets.token_hex(4), action="plan", target=target, will_adopt=not folder_only
+    )
+    archived = (
+        DatabaseJob()
+        if session.preview
+        else archive_commits(session, group, is_needed=target.is_newest and not folder_only)
     )
     job = run_job(session, node, request)
+    if not session.as_json:
+        _say_plan(target, job, archived.archived_s)
+    for why in job.warnings:
+        print_problem(warning("restore_needs_care", why=why))
+    if not session.preview:
+        must_reach = archived.reached if target.is_newest else 0
+        job = run_job(session, node, replace(request, id=secrets.token_hex(4), action="restore", must_reach=must_reach))
     if session.as_json and (session.preview or folder_only):
         return session.print_json(job)
     if (found := job.found) is None:
+        say("A running primary would first archive its newest commits.")
         say(f"{node} would restore backup {job.backups[0].name} and its archive into a new folder.")
         return None if folder_only else say(f"Group {group} would then stop, and start on {node} with these data.")
     if not session.as_json:

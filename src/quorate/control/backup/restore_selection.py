@@ -35,6 +35,7 @@ from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, error, similar_name, warning
 from quorate.model.quorum.configuration import QuorumSpec
+from quorate.model.resources.database_jobs import BACKUP_RECORD
 from quorate.model.resources.group_data import GroupData
 from quorate.model.resources.names import full_name
 from quorate.model.resources.node_values import node_of, with_nodes
@@ -257,7 +258,9 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
     elif key.startswith(keys.GROUP_DATA):
         wanted.data[key.removeprefix(keys.GROUP_DATA)] = decode(value, GroupData, key)
     elif key.startswith(keys.STORED_VALUES):
-        wanted.values[key.removeprefix(keys.STORED_VALUES)] = decode(value, GroupData, key)
+        stored = decode(value, GroupData, key)
+        kept = {name: one for name, one in stored.keys.items() if name != BACKUP_RECORD}  # the original may still run
+        wanted.values[key.removeprefix(keys.STORED_VALUES)] = replace(stored, keys=kept)
     elif key.startswith(keys.CHECKPOINT_DATA):
         wanted.chunks[key] = value
     elif key.startswith(keys.CHECKPOINT):

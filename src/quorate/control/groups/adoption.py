@@ -16,7 +16,7 @@ from quorate.core.placement.filters import demands, rule_against
 from quorate.core.placement.replicas import policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
 from quorate.core.reasons import in_words, node_name
-from quorate.core.replication.adoption import with_adoption
+from quorate.core.replication.adoption import adoption_of, identity, with_adoption
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
@@ -37,6 +37,16 @@ def database_of(view: ClusterView, name: str) -> ResourceSpec:
     if spec is None or spec.type != DATABASE_TYPE:
         raise Refused([error("group_without_database", where="group", group=group.name)])
     return spec
+
+
+def own_history(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
+    """Return how its type calls the data of a resource, and the highest generation that they have reached."""
+    if (known := view.replication.get(spec.id)) is None:
+        return "", 0
+    record, facts = known.record, (one.record for one in view.replicas.get(spec.id, {}).values())
+    reached = (fact.highest[0] for fact in facts if fact.highest and fact.data == record.data)
+    data = record.data.removesuffix(identity("", adoption_of(record.data))) or next(iter(record.given_up), "")
+    return data, max(reached, default=record.generation)
 
 
 def adopt_data(

@@ -18,7 +18,7 @@ from quorate.control.queries.stale_data import SILENT_S
 from quorate.core.checks import check_report
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import working_nodes
-from quorate.core.explain.replicas import describe_replicas
+from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
 from quorate.core.quorum.outlook import quorum_status
@@ -135,10 +135,18 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
     ages = family("quorate_cluster_replica_lag_seconds", "The age of the oldest change that is not applied.", "node")
     pending = family("quorate_cluster_replica_restart_pending", "1 if changed settings need a restart.", "node")
     waits = family("quorate_cluster_commits_wait", "1 if commits wait, because too few replicas follow the primary.")
+    made = family("quorate_cluster_postgresql_backup_timestamp_seconds", "When the newest backup has ended, or 0.")
+    verified = family("quorate_cluster_postgresql_verified_timestamp_seconds", "When a backup was last verified, or 0.")
+    failing = family("quorate_cluster_postgresql_backup_problem", "1 if the status has a problem with the backups.")
     for group, known in view.groups.items():
         if (found := describe_replicas(view, group)) is None:
             continue
         waits.add_metric((known.record.name,), found.commits_wait)
+        if found.backups is not None:
+            made.add_metric((known.record.name,), found.backups.backup_s)
+            verified.add_metric((known.record.name,), found.backups.verified_s)
+        if (problems := backup_problems(view, group)) or found.backups is not None:
+            failing.add_metric((known.record.name,), bool(problems))
         for one in found.replicas:
             place = (known.record.name, one.node)
             states.add_metric((*place, one.role), 1)
@@ -146,7 +154,7 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
             if one.lag is not None:
                 sizes.add_metric(place, one.lag.size_bytes)
                 ages.add_metric(place, one.lag.age_s)
-    yield from (states, sizes, ages, pending, waits)
+    yield from (states, sizes, ages, pending, waits, made, verified, failing)
 
 
 def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metric]:

@@ -288,7 +288,11 @@ def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:
         for one in found.replicas
     )
     return ReplicationView(
-        resource=found.resource, acknowledged=found.acknowledged, replicas=replicas, commits_wait=found.commits_wait
+        resource=found.resource,
+        acknowledged=found.acknowledged,
+        replicas=replicas,
+        commits_wait=found.commits_wait,
+        backups=found.backups,
     )
 
 

@@ -50,6 +50,7 @@ from quorate.core.explain.remedies import (
     steps_to_survive_voter_loss,
 )
 from quorate.core.explain.replicas import (
+    backup_problems,
     copying_nodes,
     failing_replicas,
     lagging_replicas,
@@ -227,6 +228,8 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
                 found.append(warning("replica_stalled", where=where, resource=name, group=group, node=node, why=why))
             else:
                 found.append(warning("replica_fails", where=where, resource=name, node=node, why=why))
+        for why, names in backup_problems(view, spec.group).items():
+            found.append(warning("database_backup_problem", where=where, group=group, nodes=listed(names), why=why))
         if pending := pending_changes(view, spec):
             nodes = listed([node_name(view, node) for node in pending])
             changes = listed(sorted({change for one in pending.values() for change in one}))

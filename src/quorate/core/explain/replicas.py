@@ -19,7 +19,15 @@ from quorate.core.placement.replicas import (
 )
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
-from quorate.model.resources.replication import AGENT_TYPES, NO_DETAILS, Lag, ReplicaRole, ReplicationRecord, Setting
+from quorate.model.resources.replication import (
+    AGENT_TYPES,
+    NO_DETAILS,
+    BackupTimes,
+    Lag,
+    ReplicaRole,
+    ReplicationRecord,
+    Setting,
+)
 from quorate.model.resources.workload import Assignment, ResourceSpec
 from quorate.model.shown_text import listed
 
@@ -44,6 +52,7 @@ class DescribedReplicas(LocalValue, kw_only=True):
     acknowledged: str
     """Says which nodes have a change before it is acknowledged."""
     commits_wait: bool
+    backups: BackupTimes | None
     replicas: tuple[DescribedReplica, ...]
     """One entry for each node that can have a replica."""
 
@@ -74,6 +83,9 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
         resource=spec.name,
         acknowledged=_acknowledged(view, spec, now, record.record.durability[-1].setting),
         commits_wait=waiting_commits(view, spec) is not None,
+        backups=next(
+            filter(None, (facts[node].details.backups for node in (now.owner, *nodes) if node in facts)), None
+        ),
         replicas=tuple(map(describe, nodes)),
     )
 
@@ -83,6 +95,16 @@ def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
     facts, stalls = sorted(present_facts(view, spec.id).items()), dict(stalled_replicas(view, spec))
     problems = ((node, fact.problem or stalls.get(node, "")) for node, fact in facts)
     return tuple((node, problem) for node, problem in problems if problem and has_replica(view, spec, node))
+
+
+def backup_problems(view: ClusterView, group: str) -> dict[str, list[str]]:
+    """Return each problem with the backups of a group, with the names of the nodes that have it."""
+    spec, found = replicated_resource(view, group), dict[str, list[str]]()
+    if spec is not None:
+        for node, fact in sorted(present_facts(view, spec.id).items()):
+            if fact.details.backup_problem and has_replica(view, spec, node):
+                found.setdefault(fact.details.backup_problem, []).append(node_name(view, node))
+    return found
 
 
 def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:

@@ -13,7 +13,7 @@ from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, error
 from quorate.model.versions import Software
 
-PROPERTY_LEVELS: Final = {"alive_every_s": 4, "disk_timeout_ms": 4}
+PROPERTY_LEVELS: Final = {"alive_every_s": 4, "disk_timeout_ms": 4, "verify_schedule": 4}
 """The functional level from which all nodes know each of the properties that are newer than version 1.0."""
 
 

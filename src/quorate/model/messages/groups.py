@@ -301,6 +301,21 @@ PROBLEMS: Final[Messages] = {
         cause="The command asks before it replaces data.",
         remedy="run the command again, and type the name; or add `--yes`",
     ),
+    "repository_not_confirmed": Message(
+        "the answer was not the name of group {group}, so the repository keeps its writer",
+        cause="The command asks before it ends the backups of another resource.",
+        remedy="run the command again, and type the name; or add `--yes`",
+    ),
+    "restore_needs_care": Message(
+        "{why}",
+        cause="Another copy of the database writes to the same repository, or may have written to it.",
+        remedy="check the restored rows before your application uses them",
+    ),
+    "commits_not_archived": Message(
+        "the restore would lack the newest commits of group {group}, because they cannot be archived: {why}",
+        cause="The primary has commits that are not in the repository. The database is unchanged.",
+        remedy="correct the cause. To give up these commits, restore with --to-time, or stop the group first",
+    ),
     "restore_not_finished": Message(
         "the restore is not finished, and group {group} may be stopped",
         cause="The command has ended after it began to stop the group. No data were deleted.",

@@ -155,6 +155,12 @@ PROBLEMS: Final[Messages] = {
         "database lets the primary lose changes.",
         remedy="correct the cause; the node checks again every second",
     ),
+    "database_backup_problem": Message(
+        "the backups of group {group} have a problem on {nodes}: {why}",
+        cause="A backup, the archive or a verification has failed. Or another resource writes to the repository, or "
+        "the nodes do not see the same repository.",
+        remedy="correct the cause, and then prove that a restore works: quorate postgresql verify {group}",
+    ),
     "replica_stalled": Message(
         "the replica of resource {resource} on {node!n} makes no progress: {why}",
         cause="The primary runs, but the replica does not get or apply its changes. A failover cannot use this "

@@ -10,6 +10,8 @@ DATABASE_TYPE: Final = "postgresql"
 """The resource type that has such jobs, and that can adopt other data."""
 JOB_VERB: Final = "job"
 """The operation of this type that takes a `DatabaseJobRequest`, and answers with a `DatabaseJob`."""
+BACKUP_RECORD: Final = "postgresql-backups"
+"""The stored value that makes a resource the writer of its repository. A restore of the cluster leaves it out."""
 
 
 class RestoreTarget(Value, frozen=True, kw_only=True):
@@ -20,9 +22,14 @@ class RestoreTarget(Value, frozen=True, kw_only=True):
     name: str = ""
     """A name that `pg_create_restore_point` has written."""
     timeline: int = 0
-    """The timeline to follow. 0: the newest one of the archive."""
+    """The timeline to follow. 0: that of the group, or that of the repository's writer if the group only reads."""
     backup: str = ""
     """The backup with which the restore begins. Empty: the newest one before the target."""
+
+    @property
+    def is_newest(self) -> bool:
+        """Return True if the restore should have all commits of the group."""
+        return not (self.time_s or self.name or self.timeline)
 
 
 class DatabaseJobRequest(Value, frozen=True, kw_only=True):
@@ -31,13 +38,24 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     group: str
     id: str
     """A random word that the client chooses for the job."""
-    action: Literal["list", "backup", "plan", "restore", "inspect"]
+    action: Literal["list", "backup", "plan", "restore", "inspect", "archive", "verify", "take"]
+    """`archive` archives all commits, `verify` tries a restore, and `take` makes the resource the repository's writer.
+
+    These three and `backup` are for the node of the primary.
+    """
     is_full: bool = False
     """For `backup`: copy all files, also those that an earlier backup has."""
     target: RestoreTarget = RestoreTarget()
     """For `restore`, which makes a new folder and changes no other. `plan` only checks it, and names its backup."""
     folder: str = ""
     """For `inspect`, which checks if the data in this folder can be adopted. Empty: the data folder."""
+    will_adopt: bool = False
+    """For `plan` and `restore`: also check that the new folder can replace the data folder."""
+    must_reach: int | None = None
+    """For `restore`: `reached` of an `archive` job. Without it, only the primary's node archives its commits first."""
+    own_data: str = ""
+    own_timeline: int = 0
+    """The system identifier and the timeline of the replicas. The node fills in both."""
 
 
 class DatabaseBackup(Value, frozen=True, kw_only=True):
@@ -72,6 +90,11 @@ class DatabaseJob(Value, frozen=True, kw_only=True):
     is_done: bool = False
     progress: str = ""
     backups: tuple[DatabaseBackup, ...] = ()
-    """The result of `list`, `backup` and `plan`, the oldest first."""
+    """The result of `list`, `backup`, `take`, `plan` and `verify`, the oldest first."""
     found: FoundData | None = None
     """The result of `restore` and `inspect`."""
+    archived_s: float = 0.0
+    """The wall time up to which `archive` or `verify` has all commits. For `plan`: when WAL was last archived."""
+    reached: int = 0
+    """The place in the WAL up to which `archive` has archived. 0 if no primary writes to the repository."""
+    warnings: tuple[str, ...] = ()

@@ -135,6 +135,15 @@ class Lag(Value, frozen=True, kw_only=True):
         return size_text(self.size_bytes) + (f", {self.age_s} s" if self.age_s else "")
 
 
+class BackupTimes(Value, frozen=True, kw_only=True):
+    """The wall times of the backups of a database, in seconds. 0 means never."""
+
+    backup_s: float = 0.0
+    """When the newest backup has ended."""
+    verified_s: float = 0.0
+    """The moment to which the last successful verification has restored the database."""
+
+
 class ReplicaDetails(Value, frozen=True, kw_only=True):
     """What people want to know about a replica. The safety of the data does not depend on it."""
 
@@ -148,9 +157,15 @@ class ReplicaDetails(Value, frozen=True, kw_only=True):
     """How far a new copy is, such as `42 % of 12 GiB`. Empty if none is being made."""
     lags: dict[str, Lag] = {}
     """The lag of each replica that has followed this primary, by the name of its node."""
+    backups: BackupTimes | None = None
+    """None if the resource makes no backups."""
+    backup_problem: str = ""
+    """What is wrong with the backups, as this node sees them."""
 
 
 NO_DETAILS: Final = ReplicaDetails()
+DETAIL_TEXTS: Final = ("stall", "progress", "start_fault", "backup_problem")
+"""The details that can quote a program."""
 
 
 class ReplicaFact(Value, frozen=True, kw_only=True):

@@ -15,7 +15,7 @@ from typing import Final, Protocol
 
 from quorate.files.paths import make_folder, write_file
 from quorate.model.base import Value, decode, encode, replace
-from quorate.model.resources.replication import NO_DETAILS, ReplicaDetails, ReplicaRequest
+from quorate.model.resources.replication import DETAIL_TEXTS, NO_DETAILS, ReplicaDetails, ReplicaRequest
 from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
 from quorate.runtime.tasks import start_supervised, start_task
@@ -252,9 +252,7 @@ class HostedReplica:
 
     def _details(self) -> ReplicaDetails:
         details = self._type.details()
-        return replace(
-            details, **{name: readable(getattr(details, name)) for name in ("stall", "progress", "start_fault")}
-        )
+        return replace(details, **{name: readable(getattr(details, name)) for name in DETAIL_TEXTS})
 
     async def _remember(self, **changes: object) -> None:
         """Change what is remembered, first on the disk. Changes keep their order, also if their caller is cancelled."""

@@ -9,6 +9,8 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 
 ARCHIVE_SCRIPT: Final = "pgbackrest-archive"
 """pgBackRest makes no backup unless `archive_command` contains its name."""
+PROGRAM_PATH: Final = "/usr/local/bin:/usr/bin:/bin"
+"""Where pgBackRest is, unless it is among the programs of PostgreSQL."""
 
 BACKUP_PROPERTIES: Final = (
     PropertyDefinition(
@@ -43,6 +45,14 @@ BACKUP_PROPERTIES: Final = (
         )
     ),
     PropertyDefinition(
+        name="verify_schedule",
+        kind=PropertyKind.STRING,
+        default="",
+        example="0 5 * * 0",
+        words="when the primary's node tries to restore the newest backup, as in a crontab; never if this is empty",
+        takes_effect=TakesEffect.AT_ONCE,
+    ),
+    PropertyDefinition(
         name="copy_from_backup",
         kind=PropertyKind.BOOLEAN,
         default=False,
@@ -50,6 +60,11 @@ BACKUP_PROPERTIES: Final = (
         takes_effect=TakesEffect.AT_ONCE,
     ),
 )
+
+
+def split_options(entries: Collection[str]) -> list[tuple[str, str]]:
+    """Return the name and the value of each option. Some names may occur more than once."""
+    return [(name.strip(), value.strip()) for name, _, value in (entry.partition("=") for entry in entries)]
 
 
 def archive_settings(backup_options: Collection[str], given: Collection[str], folder: str) -> dict[str, str]:

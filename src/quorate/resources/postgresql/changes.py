@@ -5,11 +5,15 @@ A change is tried first. So a value that is wrong on this node never reaches the
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
+from quorate.files.paths import locate_file, write_file
+from quorate.model.base import Damaged, Value, decode, encode
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import Server
@@ -18,6 +22,7 @@ from quorate.resources.postgresql.statements import PENDING
 from quorate.resources.postgresql.tls import START_SETTINGS
 from quorate.resources.postgresql.trial import fault_in, known_fault, trial_program
 from quorate.runtime.clock import running_time_s
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 AT_START: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
 """The properties that only a start can change, although PostgreSQL does not list them as pending."""
@@ -26,9 +31,19 @@ RETRY_S: Final = 10.0
 """Seconds until refused values are tried again. Somebody may have added a missing file."""
 LOOK_S: Final = 5.0
 """Seconds between two looks for changes that the cluster has not made: ALTER SYSTEM, and an upgrade of the package."""
+NOTE_TIMEOUT_S: Final = 2.0
 
 
 _ForStart = tuple[list[str], list[str]]
+
+
+class _Note(Value, frozen=True, kw_only=True):
+    """What `Changes` must still know after a restart of the node."""
+
+    started: _ForStart | None = None
+    working: Settings | None = None
+    refused: Settings | None = None
+    problem: str = ""
 
 
 def _for_start(settings: Settings) -> _ForStart:
@@ -48,9 +63,11 @@ def while_running(running: Settings, wanted: Settings) -> tuple[Settings, tuple[
 
 
 class Changes:
-    """Brings changed properties to one server."""
+    """Brings changed properties to one server. `file` returns where this node notes the settings that have worked."""
 
-    def __init__(self, folders: Folders, server: Server, setting: LoadedSetting) -> None:
+    def __init__(
+        self, folders: Folders, server: Server, setting: LoadedSetting, file: Callable[[], Path | None]
+    ) -> None:
         self.problem = ""
         """Why the server does not use the present properties. Empty if nothing is wrong with them."""
         self.pending: tuple[str, ...] = ()
@@ -66,12 +83,16 @@ class Changes:
         self._tried: Settings | None = None
         self._due_s = 0.0
         self._program: object = None
+        self._file, self._noted = file, _Note()
+        self._disk = DiskWork("the disk of the node", NOTE_TIMEOUT_S)
 
     async def before_start(self, wanted: Settings) -> Settings:
         """Return the properties for a start: the wanted ones, unless they were refused, and others have worked.
 
         If the last start has failed with new settings, this start uses those of the last start that has worked.
         """
+        if self._working is None:
+            await self._read_note()
         if self._working is None or not self.problem or wanted != self._tried:
             self._working, self.problem = wanted, ""
         self.pending, self._tried, self._due_s, self.start_fault = (), wanted, running_time_s() + LOOK_S, ""
@@ -95,6 +116,9 @@ class Changes:
 
     async def step(self, wanted: Settings) -> None:
         """Load what has changed. The server runs. Raise QueryFailed and ResourceFailed."""
+        if self._server.start_result == "answered":
+            self._started = self._starting
+        await self._write_note()
         if wanted == self._tried and running_time_s() < self._due_s:
             return
         if self._tried is not None and _for_start(wanted) != _for_start(self._tried):
@@ -108,6 +132,28 @@ class Changes:
         names.update(while_running(self._server.settings, self._working or wanted)[1])
         is_replaced = await self._folders.program_identity() != self._program
         self.pending = (*sorted(names), *(NEW_PROGRAMS,) * is_replaced)
+
+    async def _read_note(self) -> None:
+        if (file := self._file()) is not None:
+            with contextlib.suppress(OSError, Damaged, DiskNotResponding):
+                note = self._noted = decode(await self._disk.run(file.read_bytes), _Note)
+                self._started, self._working, self._tried = note.started, note.working, note.refused
+                self.problem = note.problem
+
+    async def _write_note(self) -> None:
+        """Write the note if it has changed. A failure must not stop the server."""
+        note, file = _Note(started=self._started), self._file()
+        if self.problem:
+            note = replace(note, working=self._working, refused=self._tried, problem=self.problem)
+
+        def write() -> None:
+            with locate_file(str(file), make_folders=True) as place:
+                write_file(place.folder, place.name, encode(note))
+
+        if file is not None and note != self._noted:
+            self._noted = note
+            with contextlib.suppress(OSError, DiskNotResponding):
+                await self._disk.run(write)
 
     async def _load(self, wanted: Settings) -> None:
         tried = replace(wanted, data_folder=self._server.settings.data_folder)

@@ -104,11 +104,12 @@ def fixed_values(settings: Settings, *, copies_slots: bool) -> dict[str, str]:
     return FIXED | level | ({"hot_standby_feedback": "on"} if copies_slots else {})
 
 
-def main_file(settings: Settings, folder: str, log_disk_bytes: int) -> str:
+def main_file(settings: Settings, folder: str, log_disk_bytes: int, version: str) -> str:
     """Return the text of the main configuration file. `folder` is the folder of all these files."""
     values = {
         **_DEFAULTS,
         "max_slot_wal_keep_size": f"{min(log_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a forgotten slot must not fill it
+        **({"allow_alter_system": "off"} if version >= "17" else {}),  # it could empty synchronous_standby_names
         **archive_settings(settings.backup_options, settings.given, folder),
         **settings.given,
         **fixed_values(settings, copies_slots=False),

@@ -55,7 +55,7 @@ class DataFolder(LocalValue, kw_only=True):
 class Folders:
     """Reads and changes the folders of one resource, in a thread of its own."""
 
-    def __init__(self, resource_id: str) -> None:
+    def __init__(self, resource_id: str, *, is_shared: bool = False) -> None:
         self.run = RUN_FOLDER / resource_id
         self.programs = Path("/nowhere")
         """The folder with the programs for the data that `look` has last found."""
@@ -63,7 +63,13 @@ class Folders:
         """The major version of these data. Empty if there are none."""
         self._found_for: tuple[str, str] | None = None
         self._id = resource_id
-        self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S)
+        self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S, is_shared=is_shared)
+
+    def for_tasks(self) -> Folders:
+        """Return the same folders with another thread, so that work in the background never fails a health check."""
+        other = Folders(self._id, is_shared=True)
+        other.run = self.run
+        return other
 
     async def look(self, settings: Settings) -> DataFolder:
         """Return what the data folder contains. Raise CannotComeOnlineHere if no program here can use the data."""

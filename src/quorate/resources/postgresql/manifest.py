@@ -149,6 +149,7 @@ class Settings(msgspec.Struct, frozen=True):
     backup_options: list[str]
     backup_schedule: str
     full_backup_schedule: str
+    verify_schedule: str
     copy_from_backup: bool
     user: str
     stop_limit_ms: int

@@ -23,7 +23,7 @@ from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.backups.backups import Backups, check_schedules
+from quorate.resources.postgresql.backups.backups import Backups
 from quorate.resources.postgresql.changes import Changes
 from quorate.resources.postgresql.copies import Copies
 from quorate.resources.postgresql.crash import find_crash
@@ -83,7 +83,7 @@ class Postgresql(ReplicatedType):
                 NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_folder"),
             )
         server = programs / "postgres"
-        values = check_schedules(settings) or await check_values(settings, server)
+        values = await check_values(settings, server)
         return *check_program("program_folder", str(server), settings.user), *values
 
     @override
@@ -102,7 +102,7 @@ class Postgresql(ReplicatedType):
         self._copies = Copies(self.context, self._folders, self._server, self._logins)
         self._disk = FullDisk(self.context, self._folders, self._server)
         self._disk_check = DiskCheck(self.context, self._server)
-        self._changes = Changes(self._folders, self._server, self._setting)
+        self._changes = Changes(self._folders, self._server, self._setting, lambda: self.own_file)
         self._slots = Slots(self.context, self._server)
         self._stall = Stall(running_time_s())
         self._slot_problem, self._slots_due_s = "", 0.0
@@ -333,6 +333,8 @@ class Postgresql(ReplicatedType):
     @override
     async def position(self) -> ReplicaPosition | None:
         """Return the position of the newest entry in the log. A standby that has ended is started again."""
+        if not self._is_primary:
+            await self._backups.watch()
         if not self._is_primary and await self._disk.is_leaving():
             return None
         if self._misses_data and not self._server.running:
@@ -488,10 +490,10 @@ class Postgresql(ReplicatedType):
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
         self._disk_check.step()
+        await self._backups.step()
         problems = [weak and f"a failover can lose acknowledged commits, because {weak}"]
         for work, harm in (
             (self._renew_logins, "the certificates of the replicas cannot be renewed"),
-            (self._backups.step, "backups are not possible"),
             (self._history.step, "the archive may lack history files that a restore needs"),
             (lambda: self._changes.step(self.read_settings(Settings)), "changed properties cannot be loaded"),
             (self._slots.step_as_primary, "the slots cannot be checked"),
@@ -515,14 +517,15 @@ class Postgresql(ReplicatedType):
         """Return the lags that a primary has measured, or the progress of a standby, and what waits for a restart."""
         raised = (name for name in self._server.raised_limits if name not in self._changes.pending)
         pending = (*raised, *self._changes.pending) if self._server.running else ()
+        details = ReplicaDetails(pending=pending, backups=self._backups.times, backup_problem=self._backups.problem)
         if self._is_primary:
-            return ReplicaDetails(pending=pending, lags=self._members.lags.of)
+            return replace(details, lags=self._members.lags.of)
         follows = self._stands_by and self._followed is not None and self._fits
         stall = self._stall.reason(self._copies.silence, running_time_s()) if follows else ""
         if self._copies.progress and not self._stands_by:  # a copy waits for the primary, too
             stall = self._copies.silence
         fault = self._changes.start_fault
-        return ReplicaDetails(pending=pending, stall=stall, progress=self._copies.progress, start_fault=fault)
+        return replace(details, stall=stall, progress=self._copies.progress, start_fault=fault)
 
     @override
     def problem(self) -> str:

@@ -25,7 +25,7 @@ from quorate.resources.postgresql.configuration import (
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.session import QueryFailed
+from quorate.resources.postgresql.session import QueryFailed, QueryRefused
 from quorate.resources.postgresql.statements import (
     COMMIT,
     END_FORMER_SETTING,
@@ -44,6 +44,8 @@ from quorate.sdk.resource_type import Context, ResourceFailed
 
 LIMIT_S: Final = 20.0
 INTERVAL_S: Final = 0.001
+REMOVE_SETTING: Final = """auto=$1/postgresql.auto.conf
+cp -p "$auto" "$auto.tmp" && sed -E -i "/^\\s*$2\\b/Id" "$auto.tmp" && sync "$auto.tmp" && mv "$auto.tmp" "$auto" """
 
 
 class LoadedSetting:
@@ -92,7 +94,9 @@ class LoadedSetting:
 
     async def _write_properties(self) -> None:
         settings = self._server.settings
-        main = main_file(settings, str(self._folders.run), await self._folders.log_disk_bytes(settings))
+        main = main_file(
+            settings, str(self._folders.run), await self._folders.log_disk_bytes(settings), self._folders.version
+        )
         await self._write_changes({MAIN: main, USER_NAMES: user_names_file(settings)})
 
     async def load(self, setting: ReplicationSetting) -> None:
@@ -120,7 +124,10 @@ class LoadedSetting:
     async def _remove_overrides(self) -> None:
         for (name,) in await self._server.query(OVERRIDES):
             self._context.log(f"undoing ALTER SYSTEM SET {name}, because the cluster decides about it", level="warning")
-            await self._server.query(f"ALTER SYSTEM RESET {name}")
+            try:
+                await self._server.query(f"ALTER SYSTEM RESET {name}")
+            except QueryRefused:  # ALTER SYSTEM is turned off, so somebody has edited its file
+                await self._server.run("/bin/sh", "-c", REMOVE_SETTING, "sh", self._server.settings.data_folder, name)
 
     def _values(self) -> tuple[str, ...]:
         return replication_values(self.current, self._server.settings, str(self._folders.run), self._context.node)

@@ -14,6 +14,7 @@ from typing import Final
 
 from quorate.model.amounts import size_text
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
+from quorate.resources.postgresql.backups.option_checks import check_options, check_schedules
 from quorate.resources.postgresql.configuration import setting_lines
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.tls import files_of_administrator
@@ -107,7 +108,7 @@ def fault_in(output: str) -> str:
 
 
 async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...]:
-    """Check the properties that PostgreSQL itself reads. Return nothing if this node lacks the user of the server."""
+    """Check the properties that PostgreSQL and pgBackRest read. Return nothing if this node lacks their user."""
     try:
         user = pwd.getpwnam(settings.user)
     except KeyError:
@@ -115,9 +116,11 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
     words, environment = trial_program(settings, server)
     environment |= {"PATH": "/usr/bin:/bin", "LC_ALL": "C"}
 
-    async def run(*words: str) -> tuple[bool, str]:
+    async def run(*words: str, **variables: str) -> tuple[bool, str]:
         as_user = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups", *words)
-        program = ChildProgram(as_user, limit_s=LIMIT_S, errors="in output", environment=environment, folder="/")
+        program = ChildProgram(
+            as_user, limit_s=LIMIT_S, errors="in output", environment=environment | variables, folder="/"
+        )
         end = await program.run()
         return end.status == 0, end.output.decode(errors="replace")
 
@@ -126,4 +129,5 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         works, output = await run(str(server.with_name("initdb")), *settings.initdb_options, "--show", "--pgdata=/")
         fault = "" if works else output.partition("\n")[0].removeprefix(f"{server.parent}/")
     needed = "PostgreSQL accepts the settings"
-    return (NodeCheck(code=VALUES_WORK, words=needed, passed=not fault, reason=fault, property="settings"),)
+    accepted = NodeCheck(code=VALUES_WORK, words=needed, passed=not fault, reason=fault, property="settings")
+    return accepted, *check_schedules(settings), *await check_options(settings, server.parent, run)

@@ -20,7 +20,7 @@ from quorate.web.pages.remedies import Button, Remedy, act, change, page_of, pla
 SHOWN_WARNINGS: Final = frozenset(
     {
         *("change_not_in_effect", "health_check_never_passed"),
-        *("replica_fails", "replica_stalled", "replica_lags", "restart_pending"),
+        *("replica_fails", "replica_stalled", "replica_lags", "restart_pending", "database_backup_problem"),
     }
 )
 """The warnings about a resource that the page of its group shows, although the group runs."""

@@ -5,25 +5,32 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-from collections.abc import Awaitable, Callable, Coroutine
+import secrets
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Final
 
 import msgspec
 
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
-from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
-from quorate.resources.job_schedule import schedule_problem
+from quorate.model.resources.replication import BackupTimes
+from quorate.resources.job_schedule import last_time_s
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.backups.keeper import PRIMARY_LOG, Keeper, PrimaryLog, read_log
+from quorate.resources.postgresql.backups.jobs import Jobs, cancel
+from quorate.resources.postgresql.backups.keeper import Keeper, now_s
+from quorate.resources.postgresql.backups.option_checks import check_schedules
 from quorate.resources.postgresql.backups.other_data import OtherData
+from quorate.resources.postgresql.backups.record import BackupRecord, StoredRecord
+from quorate.resources.postgresql.backups.recovery import time_text
 from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.backups.restores import Restores
+from quorate.resources.postgresql.backups.standby_check import StandbyCheck
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PrimaryState
 from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.session import QueryFailed
+from quorate.resources.postgresql.session import QueryFailed, Row
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context, Json, ResourceFailed, ResourceProblem
@@ -33,7 +40,11 @@ LONGEST_PAUSE_S: Final = 1800.0
 """The pause after a failure doubles up to this time."""
 OVERDUE_S: Final = 24 * 3600.0
 LATE_FILE_S: Final = 300
-JOBS_KEPT: Final = 32
+WATCH_S: Final = 10.0
+"""Seconds between two looks of a replica that does not write to the repository."""
+VERIFY_AGAIN_S: Final = 6 * 3600.0
+OWN_SESSION: Final = "application_name=quorate-backups"
+NEEDS_RESTART: Final = "there is no archive and no backup until the primary restarts; run `quorate replica restart`"
 ARCHIVER: Final = f"""SELECT current_setting('archive_mode') <> 'off', count(name),
 coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
 coalesce(min(modification) < now() - interval '{LATE_FILE_S} s', false)
@@ -41,14 +52,11 @@ FROM pg_stat_archiver LEFT JOIN pg_ls_archive_statusdir() ON name LIKE '%.ready'
 GROUP BY last_failed_time, last_archived_time"""  # noqa: S608 - all words are our own
 
 
-def check_schedules(settings: Settings) -> tuple[NodeCheck, ...]:
-    """Return a failed check for each schedule that cannot be read."""
-    schedules = {"backup_schedule": settings.backup_schedule, "full_backup_schedule": settings.full_backup_schedule}
-    return tuple(
-        NodeCheck(code=VALUES_WORK, words="the schedule can be read", passed=False, reason=reason, property=name)
-        for name, schedule in schedules.items()
-        if schedule and (reason := schedule_problem(schedule, ""))
-    )
+def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:
+    """Return True if no verification has passed since the last scheduled time, and none has just failed."""
+    if not schedule or (due_s := last_time_s(schedule, wall_s)) <= record.verified_s:
+        return False
+    return due_s > record.verify_failed_s or wall_s >= record.verify_failed_s + VERIFY_AGAIN_S
 
 
 class Backups:
@@ -58,81 +66,154 @@ class Backups:
         self.other_data = OtherData(folders, server)
         self._context, self._server, self._settings = context, server, settings
         self._repository = Repository(context, folders, settings())
-        self._restores = Restores(self._repository, folders, self.other_data)
+        self._restores = Restores(self._repository, folders.for_tasks(), self.other_data)
         self._keeper: Keeper | None = None
         """None unless this replica is a primary with backups."""
         self._work: asyncio.Task[None] | None = None
         self._failure, self._pause_s, self._due_s = "", FIRST_PAUSE_S, 0.0
-        self._jobs: dict[str, DatabaseJob] = {}
-        self._failed_jobs: dict[str, str] = {}
-        self._tasks: dict[asyncio.Task[None], str] = {}
-        """The action of each job that runs."""
+        self._record, self._jobs, self._check = StoredRecord(context), Jobs(), StandbyCheck(self._repository)
+        self._is_primary, self._trouble = False, ""
+
+    @property
+    def times(self) -> BackupTimes | None:
+        """Return when the last backup was made and verified. Return None without backups, or if that is not known."""
+        record = self._record.value if self._settings().backup_options else None
+        return None if record is None else BackupTimes(backup_s=record.backup_s, verified_s=record.verified_s)
+
+    @property
+    def problem(self) -> str:
+        """Return what people must know about the backups."""
+        if not self._settings().backup_options:
+            return ""
+        if not self._is_primary:
+            return self._check.problem
+        record = (self._record.value or BackupRecord()).at(self._repository.location)
+        problems = [self._trouble, self._failure or (self._keeper.problem if self._keeper is not None else "")]
+        if record.verify_failed_s:
+            at = time_text(record.verify_failed_s)
+            problems.append(
+                f"the verification has failed at {at}; see `quorate logs`, then `quorate postgresql verify`"
+            )
+        if record.loss:
+            problems.append(f"{record.loss}; `quorate postgresql backup` ends this warning")
+        return "; ".join(filter(None, problems))
 
     async def before_promotion(self) -> None:
-        """Write the files that the archiver needs. A failure does not prevent the promotion: `step` reports it."""
+        """Let the archiver wait for the proof that it may write. A failure is for `step` to report."""
+        await self._stop_work()
+        self._is_primary = True
         with contextlib.suppress(ResourceProblem):
             await self._configure()
+        with contextlib.suppress(ResourceProblem):
+            await self._repository.let_archiver("wait")
 
     async def _configure(self) -> None:
         # The server keeps its port and its folder until it restarts.
         running = self._server.settings
         wanted = replace(self._settings(), port=running.port, data_folder=running.data_folder, user=running.user)
-        if await self._repository.configure(wanted if self._server.running else self._settings()):
-            await self.stop_primary()
+        await self._repository.configure(wanted if self._server.running else self._settings(), self._before_change)
 
-    async def step(self) -> str:
-        """Begin what a primary must do now, and return what people must know. Raise QueryFailed and ResourceFailed."""
+    async def _before_change(self) -> None:
+        await self._stop_work()
+        if self._settings().backup_options != self._repository.settings.backup_options:
+            await cancel(*self._jobs.running("restore"))  # it would go on with the WAL of another repository
+
+    @property
+    def _is_idle(self) -> bool:
+        return self._work is None or self._work.done()
+
+    async def watch(self) -> None:
+        """Begin what a replica must do now that is not primary. A stopped one starts no program."""
+        if self._settings().backup_options and self._is_idle and running_time_s() >= self._due_s:
+            try:
+                if runs := self._server.running:
+                    await self._configure()
+            except ResourceProblem as problem:
+                self._check.problem, runs = str(problem), False
+            self._due_s, self._work = running_time_s() + WATCH_S, start_task(self._watch(runs=runs), "backup check")
+
+    async def _watch(self, *, runs: bool) -> None:
+        with contextlib.suppress(ResourceProblem):  # the status reports a silent database or disk anyway
+            record = await self._record.follow()
+            if runs:
+                await self._check.look(record)
+                await self._restores.tidy()
+
+    async def step(self) -> None:
+        """Begin what a primary must do now."""
         if not self._settings().backup_options:
-            await self.stop_primary()
-            return ""
+            return await self._stop_work()
         try:
             await self._configure()
-        except ResourceProblem as problem:
-            raise ResourceFailed(str(problem)) from problem
+            self._trouble = await self._step()
+        except (QueryFailed, ResourceProblem) as problem:
+            self._trouble = f"backups are not possible: {problem}"
+
+    async def _step(self) -> str:
         ((is_on, waiting, has_failed, is_late),) = await self._server.query(ARCHIVER)
         if is_on != "t":
-            return "there is no archive and no backup until the primary restarts"
-        if wrong := check_schedules(self._settings()):
-            return f"no backup is made, because {wrong[0].reason}"
-        keeper = self._keeper = self._keeper or Keeper(self._context, self._repository, self.other_data)
-        works = self._work is not None and not self._work.done()
-        if not works and running_time_s() >= self._due_s and keeper.has_work():
-            self._due_s = running_time_s()
-            self._work = start_task(self._keep(keeper, await self._log()), "backup")
-        elif works and running_time_s() > self._due_s + OVERDUE_S:
-            return "the backup is overdue: it has not ended within a day"
-        is_stuck = keeper.has_stanza and waiting != "0" and "t" in {has_failed, is_late}
-        stuck = f"the archive does not take the log, so the disk fills (files that wait: {waiting}); see `quorate logs`"
-        return self._failure or stuck * is_stuck
+            return NEEDS_RESTART
+        keeper = self._keeper = self._keeper or Keeper(
+            self._context, self._repository, self.other_data, self._record, self._ask
+        )
+        wrong = check_schedules(self._settings())
+        if not self._is_idle:
+            if running_time_s() > self._due_s + OVERDUE_S:
+                return "the backup is overdue: it has not ended within a day"
+        elif running_time_s() >= self._due_s and keeper.has_work():
+            self._due_s, self._work = running_time_s(), start_task(self._keep(keeper), "backup")
+        elif (
+            keeper.backups
+            and not wrong
+            and not self._jobs.running()
+            and is_verification_due(self._settings().verify_schedule, self._record.value or BackupRecord(), now_s())
+        ):
+            await self._start(DatabaseJobRequest(group="", id=secrets.token_hex(4), action="verify"))
+        if keeper.writes and waiting != "0" and "t" in {has_failed, is_late}:
+            return (
+                f"the archive does not take the log, so the disk fills (files that wait: {waiting}); see `quorate logs`"
+            )
+        return wrong[0].reason if wrong else ""
 
-    async def _log(self) -> PrimaryLog:
-        return read_log((await self._server.query(PRIMARY_LOG))[0])
-
-    async def _keep(self, keeper: Keeper, log: PrimaryLog) -> None:
-        pause_s, self._pause_s = self._pause_s, min(2 * self._pause_s, LONGEST_PAUSE_S)
+    async def _ask(self, statement: str) -> Row:
+        """Query the primary from a task. The usual session may be busy."""
         try:
-            await keeper.work(log)
-        except ResourceProblem as problem:
-            self._failure = f"the backup is overdue: {problem}"
-            self._context.log(self._failure, level="warning")
-        else:
-            self._failure, self._pause_s = "", FIRST_PAUSE_S
+            return (await self._server.query(statement, kind=OWN_SESSION))[0]
+        except QueryFailed as problem:
+            raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
         finally:
-            self._due_s = running_time_s() + pause_s
+            self._server.disconnect(OWN_SESSION)
+
+    async def _keep(self, keeper: Keeper) -> None:
+        pause_s, self._pause_s = self._pause_s, min(2 * self._pause_s, LONGEST_PAUSE_S if keeper.writes else WATCH_S)
+        with contextlib.suppress(ResourceProblem):  # the next restore reports that
+            await self._restores.tidy()
+        try:
+            await keeper.work()
+        except ResourceProblem as problem:
+            if (failure := f"the backup is overdue: {problem}") != self._failure:
+                self._context.log(failure, level="warning")
+            self._failure = failure
+        else:
+            self._failure, self._pause_s, pause_s = "", FIRST_PAUSE_S, FIRST_PAUSE_S
+        finally:
+            self._due_s = running_time_s() + (pause_s if keeper.writes else min(pause_s, WATCH_S))
+
+    async def _stop_work(self) -> None:
+        work, self._work, self._keeper = self._work, None, None
+        await cancel(*filter(None, [work]), *self._jobs.running("archive", "backup", "take", "verify"))
+        self._failure, self._trouble, self._pause_s, self._due_s = "", "", FIRST_PAUSE_S, 0.0
+        self._check = StandbyCheck(self._repository)
 
     async def stop_primary(self) -> None:
         """End the work of a primary. A restore goes on."""
-        work, self._work, self._keeper = self._work, None, None
-        await _cancel(*filter(None, [work]), *self._tasks_of("backup"))
-        self._failure, self._pause_s, self._due_s = "", FIRST_PAUSE_S, 0.0
+        self._is_primary = False
+        await self._stop_work()
 
     async def stop_all(self) -> None:
         """End everything."""
-        await _cancel(*self._tasks)
+        await cancel(*self._jobs.running())
         await self.stop_primary()
-
-    def _tasks_of(self, action: str) -> list[asyncio.Task[None]]:
-        return [task for task, own in self._tasks.items() if own == action]
 
     async def copy(self, ask: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool) -> bool:
         """Fill the empty data folder from a backup, if that is possible. `ask` asks the primary."""
@@ -140,7 +221,7 @@ class Backups:
             return False
         try:
             await self._configure()
-            restore = self._restores.as_copy(primary, only_present_timeline=after_adoption)
+            restore = self._restores.as_copy(await self._record.read(), primary, only_present_timeline=after_adoption)
             position = await wait_with_progress(self._context, "restoring a backup", restore)
             if not (await ask() or primary).can_continue(position):
                 raise ResourceFailed("the primary cannot continue the archive")
@@ -158,71 +239,92 @@ class Backups:
         if request.id not in self._jobs:
             if request.action != "inspect":
                 await self._configure()
-            task = start_task(self._finish(request.id, await self._begin(request)), request.action)
-            self._tasks[task], self._jobs[request.id] = request.action, DatabaseJob()
-            task.add_done_callback(self._tasks.pop)
-            for old in [name for name, job in self._jobs.items() if job.is_done][:-JOBS_KEPT]:
-                del self._jobs[old]
-                self._failed_jobs.pop(old, None)
-            await asyncio.sleep(0)  # a task that is cancelled before its start would not say so
-        if request.id in self._failed_jobs:
-            raise ResourceFailed(self._failed_jobs[request.id])  # the host hides secrets only in errors
-        answer: Json = msgspec.to_builtins(self._jobs[request.id])
+            if self._is_primary and self._keeper is None:
+                await self.step()
+            await self._start(request)
+        answer: Json = msgspec.to_builtins(self._jobs.state(request.id))
         return answer
 
-    async def _begin(self, request: DatabaseJobRequest) -> Coroutine[object, object, DatabaseJob]:
-        if request.action == "backup":
-            if self._keeper is None:
-                raise ResourceFailed("no primary with an archive runs here; see `quorate status`")
-            try:
-                return self._back_up(self._keeper, await self._log(), "full" if request.is_full else "incr")
-            except QueryFailed as problem:
-                raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
+    async def _start(self, request: DatabaseJobRequest) -> None:
         if request.action == "restore":
-            await _cancel(*self._tasks_of("restore"))
-            return self._restore(request)
-        if request.action == "plan":
-            return self._plan(request.target)
-        return self._list() if request.action == "list" else self._inspect(request.folder)
+            await cancel(*self._jobs.running("restore", "verify"))
+        elif request.action == "verify" and self._jobs.running("restore", "verify"):
+            raise ResourceFailed("a restore or a verification runs already")
+        work = {
+            "archive": self._archive,
+            "backup": self._back_up,
+            "inspect": self._inspect,
+            "list": self._list,
+            "plan": self._plan,
+            "restore": self._restore,
+            "take": self._take,
+            "verify": self._verify,
+        }[request.action]
+        await self._jobs.start(request.id, request.action, partial(work, request))
 
-    async def _finish(self, name: str, work: Coroutine[object, object, DatabaseJob]) -> None:
-        result, failure = DatabaseJob(), "the job was interrupted"
-        try:
-            result, failure = await work, ""
-        except ResourceProblem as problem:
-            failure = str(problem)
-        finally:
-            self._jobs[name] = replace(result, is_done=True)
-            if failure:
-                self._failed_jobs[name] = failure
+    def _primary(self) -> Keeper:
+        if self._keeper is None:
+            raise ResourceFailed(self._trouble or "no primary runs here; see `quorate status`")
+        return self._keeper
 
-    async def _list(self) -> DatabaseJob:
+    async def _known(self) -> BackupRecord:
+        return (await self._record.read()).at(self._repository.location)
+
+    async def _list(self, _: DatabaseJobRequest) -> DatabaseJob:
         return DatabaseJob(backups=tuple(one.shown for one in (await self._repository.catalog()).backups))
 
-    async def _plan(self, target: RestoreTarget) -> DatabaseJob:
-        backup, _ = await self._restores.plan(await self._repository.catalog(), target)
-        return DatabaseJob(backups=(backup.shown,))
+    async def _inspect(self, request: DatabaseJobRequest) -> DatabaseJob:
+        return DatabaseJob(found=await self.other_data.inspect(self._settings(), request.folder))
 
-    async def _inspect(self, folder: str) -> DatabaseJob:
-        return DatabaseJob(found=await self.other_data.inspect(self._settings(), folder))
-
-    async def _back_up(self, keeper: Keeper, log: PrimaryLog, kind: str) -> DatabaseJob:
-        catalog, self._failure = await keeper.work(log, kind), ""
+    async def _back_up(self, request: DatabaseJobRequest) -> DatabaseJob:
+        catalog, self._failure = await self._primary().work("full" if request.is_full else "incr"), ""
         return DatabaseJob(backups=tuple(one.shown for one in catalog.backups))
 
+    async def _take(self, request: DatabaseJobRequest) -> DatabaseJob:
+        await self._primary().look(takes=True)
+        self._jobs.note(request.id, "making a backup")
+        catalog, self._failure = await self._primary().work(), ""
+        return DatabaseJob(backups=tuple(one.shown for one in catalog.backups))
+
+    async def _archive(self, request: DatabaseJobRequest) -> DatabaseJob:
+        """Archive all commits. Do nothing without a primary, or if the repository never had its commits."""
+        if not self._is_primary or self._trouble == NEEDS_RESTART:
+            return DatabaseJob()
+        self._jobs.note(request.id, "archiving the newest commits")
+        await (keeper := self._primary()).look(finds_gaps=True)
+        if not keeper.writes and not (await self._known()).timeline:
+            return DatabaseJob()
+        return DatabaseJob(archived_s=now_s(), reached=await keeper.archive(f"quorate-{request.id}"))
+
+    async def _plan(self, request: DatabaseJobRequest) -> DatabaseJob:
+        choice = await self._restores.plan(await self._known(), request)
+        _, archived_s = await self._repository.newest_file(choice.backup.database, choice.history)
+        return DatabaseJob(backups=(choice.backup.shown,), archived_s=archived_s, warnings=choice.warnings)
+
     async def _restore(self, request: DatabaseJobRequest) -> DatabaseJob:
-        def say(progress: str) -> None:
-            self._jobs[request.id] = DatabaseJob(progress=progress)
+        if request.must_reach is None:
+            with contextlib.nullcontext() if request.target.is_newest else contextlib.suppress(ResourceFailed):
+                request = replace(request, must_reach=(await self._archive(request)).reached * request.target.is_newest)
+        say = partial(self._jobs.note, request.id)
+        choice, found = await self._restores.beside_data(await self._known(), request, say)
+        return DatabaseJob(found=found, warnings=choice.warnings)
 
-        if self._keeper is not None and self._keeper.has_stanza:
+    async def _verify(self, request: DatabaseJobRequest) -> DatabaseJob:
+        """Restore the newest backup up to a new restore point. Later WAL could create a tablespace that is in use."""
+        keeper, say, location = self._primary(), partial(self._jobs.note, request.id), self._repository.location
+        try:
             say("archiving the newest commits")
-            with contextlib.suppress(ResourceFailed):  # the archive can still reach the target
-                await self._repository.run("check")
-        return DatabaseJob(found=await self._restores.beside_data(request.id, request.target, say))
-
-
-async def _cancel(*tasks: asyncio.Task[None]) -> None:
-    for task in tasks:
-        task.cancel()
-    if tasks:
-        await asyncio.wait(tasks)
+            await keeper.look(finds_gaps=True)
+            if not keeper.backups:
+                raise ResourceFailed(keeper.problem or "there is no backup yet; run `quorate postgresql backup`")
+            target, began_s = RestoreTarget(name=f"quorate-{request.id}", backup=keeper.backups[-1].shown.name), now_s()
+            await keeper.archive(target.name)
+            choice, _ = await self._restores.beside_data(await self._record.own(), replace(request, target=target), say)
+        except ResourceProblem as problem:
+            if keeper.backups:
+                self._context.log(f"the verification of the backups has failed: {problem}", level="warning")
+                await self._record.change(location, verify_failed_s=now_s())
+            raise
+        self._context.log(f"backup {target.backup} is verified")
+        await self._record.change(location, verified_s=began_s, verify_failed_s=0.0)
+        return DatabaseJob(backups=(choice.backup.shown,), archived_s=began_s)

@@ -50,7 +50,13 @@ class History(LocalValue):
 
     def contains(self, backup: Backup) -> bool:
         """Return True if the log of this timeline continues a backup."""
-        return backup.shown.timeline == self.timeline or backup.end <= self.earlier.get(backup.shown.timeline, -1)
+        timeline = backup.shown.timeline
+        end = backup.end if timeline == self.timeline else self.earlier.get(timeline, -1)
+        return self.begin(timeline) <= backup.end <= end
+
+    def begin(self, timeline: int) -> int:
+        """Return the place at which this timeline or one of its ancestors begins."""
+        return max((end for earlier, end in self.earlier.items() if earlier < timeline), default=0)
 
     def files(self, begin: int, end: int, file_bytes: int) -> Iterator[str]:
         """Yield the names of the files with the log from `begin` on, without the file that contains `end`."""

@@ -1,59 +1,45 @@
-"""Keeps the repository of a primary complete: its stanza, an archive without gaps, and the backups that are due.
-
-The repository itself says what was done, so a new primary goes on where the former one has stopped.
-"""
+"""Keeps the repository of a primary complete: its stanza, its writer, an archive without gaps, and the due backups."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
-from itertools import groupby
 from typing import Final
 
-from quorate.model.base import LocalValue
-from quorate.resources.job_schedule import last_time_s
-from quorate.resources.postgresql.backups.catalog import Backup, Catalog, History, begin_of, read_history
-from quorate.resources.postgresql.backups.other_data import OtherData
+from quorate.model.base import encode, replace
+from quorate.resources.job_schedule import last_time_s, schedule_problem
+from quorate.resources.postgresql.backups.archive import (
+    PRIMARY_LOG,
+    PrimaryLog,
+    add_history_files,
+    fill_gaps,
+    foreign_timeline,
+    read_log,
+)
+from quorate.resources.postgresql.backups.catalog import Backup, Catalog, begin_of
+from quorate.resources.postgresql.backups.other_data import Origin, OtherData
+from quorate.resources.postgresql.backups.record import BackupRecord, StoredRecord
 from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, Repository
+from quorate.resources.postgresql.backups.writer import (
+    TAKE,
+    WRITER_FILE,
+    Writer,
+    access,
+    is_own_database,
+    lacks_backup,
+    name_of,
+)
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.session import Row
+from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-PRIMARY_LOG: Final = """WITH own AS (SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline)
-SELECT system_identifier, timeline, pg_current_wal_flush_lsn() - '0/0',
-pg_size_bytes(current_setting('wal_segment_size')), pg_read_file('pg_wal/' || timeline || '.history', 0, 1000000, true),
-(SELECT string_agg(left(name, 24), ' ') FROM pg_ls_archive_statusdir() WHERE name ~ '^[0-9A-F]{24}.ready')
-FROM own, pg_control_system()"""
-PUSH: Final = """own=$(mktemp -d) && cd "$2/pg_wal" || exit
-trap 'rm -r "$own"' EXIT
-cp "$3" "$own" && [ -e "$3" ] && [ $(od -An -tu8 -j8 -N8 "$own/$3") = "$4" ] || exit 200
-/bin/sh "$1" --no-archive-async archive-push "$own/$3" """
-"""Archives a copy of a file of the log, because the server can reuse the file at any time."""
-GONE: Final = 200
-
-
-class PrimaryLog(LocalValue, kw_only=True):
-    """The log of a primary at one moment."""
-
-    data: str
-    history: History
-    end: int
-    file_bytes: int
-    waiting: frozenset[str]
-    """The files that the server itself will archive."""
-
-
-def read_log(row: Row) -> PrimaryLog:
-    """Read the answer to PRIMARY_LOG."""
-    data, timeline, end, file_bytes, history, waiting = row
-    return PrimaryLog(
-        data=data,
-        history=read_history(int(timeline, 16), history),
-        end=int(end),
-        file_bytes=int(file_bytes),
-        waiting=frozenset(waiting.split()),
-    )
+WRITER_CHECK_S: Final = 60.0
+GAP_CHECK_S: Final = 3600.0
+OTHER_DATABASE: Final = (
+    "the repository belongs to another database; restore that one, or set another stanza in backup_options"
+)
 
 
 def due_kind(settings: Settings, backups: Sequence[Backup], now_s: float) -> str:
@@ -63,7 +49,11 @@ def due_kind(settings: Settings, backups: Sequence[Backup], now_s: float) -> str
         ("full", settings.full_backup_schedule, full),
         ("incr", settings.backup_schedule, backups),
     ):
-        if schedule and last_time_s(schedule, now_s) > max((one.began_s for one in made), default=0.0):
+        if (
+            schedule
+            and not schedule_problem(schedule, "")
+            and last_time_s(schedule, now_s) > max((one.began_s for one in made), default=0.0)
+        ):
             return kind
     return ""
 
@@ -74,75 +64,184 @@ def now_s() -> float:
 
 
 class Keeper:
-    """Works for one primary with one configuration. All functions raise ResourceProblem."""
+    """Works for one primary with one configuration. `ask` queries it. All functions raise ResourceProblem."""
 
-    def __init__(self, context: Context, repository: Repository, other: OtherData) -> None:
+    def __init__(
+        self,
+        context: Context,
+        repository: Repository,
+        other: OtherData,
+        record: StoredRecord,
+        ask: Callable[[str], Awaitable[Row]],
+    ) -> None:
         self.backups: list[Backup] = []
         """The backups from which the present data can be restored, the oldest first."""
-        self.has_stanza = False
-        self._context, self._repository, self._other = context, repository, other
+        self.writes = False
+        self.problem = ""
+        """Why this primary only reads, or why it needs a new repository."""
+        self._context, self._repository, self._other, self._record, self._ask = context, repository, other, record, ask
         self._is_whole = False
         """True if the archive has no gap after the newest backup."""
-        self._one = asyncio.Lock()
+        self._look_due_s = self._gaps_due_s = 0.0
+        self._one_backup, self._one_look = asyncio.Lock(), asyncio.Lock()
 
     def has_work(self) -> bool:
         """Return True if the repository must be checked, or if a backup is due."""
-        return not self._is_whole or bool(due_kind(self._repository.settings, self.backups, now_s()))
+        needs_backup = not self._is_whole or bool(due_kind(self._repository.settings, self.backups, now_s()))
+        return running_time_s() >= self._look_due_s or (self.writes and needs_backup)
 
-    async def work(self, log: PrimaryLog, wanted: str = "") -> Catalog:
+    async def work(self, wanted: str = "") -> Catalog:
         """Do what is due, or make a backup of the `wanted` kind. Return the new content of the repository."""
-        async with self._one:
-            catalog = await self._look(log, await self._stanza(log))
-            if not self._is_whole and self.backups:
-                self._is_whole = await self._fill_gaps(log, self.backups[-1])
+        async with self._one_backup:
+            known_loss = self._record.value.loss if self._record.value is not None else ""
+            catalog = await self.look()
             asked = wanted or due_kind(self._repository.settings, self.backups, now_s()) * bool(self.backups)
-            if asked or not self._is_whole:
-                kind = (asked or "incr") if self.backups and self.backups[-1] == catalog.backups[-1] else "full"
-                # After a restore, somebody may still need the oldest backup for a second attempt.
-                words = (f"--type={kind}", *(() if asked else ("--no-expire-auto",)))
-                await self._repository.run("--repo=1", *words, "backup", limit_ms=LONG_LIMIT_MS)
-                catalog, self._is_whole = await self._look(log, await self._repository.catalog()), True
-                self._context.log(f"backup {catalog.backups[-1].shown.name} is complete")
+            if not wanted and not (self.writes and (asked or not self._is_whole)):
+                return catalog
+            self._require_writer()
+            kind = (asked or "incr") if self.backups and self.backups[-1] == catalog.backups[-1] else "full"
+            await self._repository.run(
+                "--repo=1", f"--type={kind}", "--no-expire-auto", "backup", limit_ms=LONG_LIMIT_MS
+            )
+            catalog = await self.look(finds_gaps=True)
+            self._require_writer()
+            if not self._is_whole:
+                raise ResourceFailed("the new backup cannot be restored, because the archive lacks its WAL")
+            self._context.log(f"backup {self.backups[-1].shown.name} is complete")
+            if asked and known_loss:
+                await self._note(loss="")
+            # After a restore, somebody may still need the oldest backup for a second attempt.
+            if asked and self._repository.options.get("expire-auto") != "n":
+                await self._repository.run("--repo=1", "expire", limit_ms=LONG_LIMIT_MS)
+                return await self._repository.catalog()
             return catalog
 
-    async def _stanza(self, log: PrimaryLog) -> Catalog:
-        """Let the stanza belong to this database. That of another database is never taken over."""
-        catalog = await self._repository.catalog()
-        known = catalog.databases[-1].data if catalog.databases else ""
-        if known != log.data:
-            if known and known not in (await self._other.origin(self._repository.settings.data_folder)).given_up:
+    async def archive(self, name: str) -> int:
+        """Archive all commits up to a new restore point with this name. Return its place in the WAL."""
+        self._require_writer()
+        async with self._one_look:
+            (place,) = await self._ask(f"SELECT pg_create_restore_point('{name}') - '0/0'")
+        await self._repository.run("check")
+        return int(place)
+
+    def _require_writer(self) -> None:
+        if not self.writes:
+            raise ResourceFailed(self.problem)
+
+    async def _note(self, **fields: object) -> None:
+        await self._record.change(self._repository.location, **fields)
+
+    async def look(self, *, finds_gaps: bool = False, takes: bool = False) -> Catalog:
+        """Find out if this primary is the writer, and complete the archive. With `takes`, become the writer."""
+        async with self._one_look:
+            repository, self._look_due_s = self._repository, 0.0
+            record, catalog = (await self._record.own()).at(repository.location), await repository.catalog()
+            writer, origin = await repository.writer(catalog), await self._other.origin(repository.settings.data_folder)
+            log = read_log(await self._ask(PRIMARY_LOG))
+            allowed = access(record, writer, catalog, log.data, origin)
+            if takes and allowed != "write":
+                await self._require_continuation(catalog, writer, log, origin)
+                self._context.log("an administrator has made this resource the repository's writer", level="warning")
+                allowed, record = "write", replace(record, backup="")
+            if allowed == "write":
+                catalog, writer = await self._claim(record, catalog, writer, log, origin)
+                await self._count_backups(record, catalog, writer, log)
+                if finds_gaps or not self._is_whole or running_time_s() >= self._gaps_due_s:
+                    await self._complete_archive(catalog, log)
+            elif allowed == "read":
+                await self._only_read(name_of(writer) if is_own_database(catalog, log.data, origin) else "")
+            else:
+                self.writes, self._is_whole = False, False
+                await repository.let_archiver("wait")
                 raise ResourceFailed(
-                    "the repository belongs to another database; restore that one, or set another stanza in "
-                    "backup_options"
+                    "the repository is not the one with the earlier backups, so WAL fills the disk; mount the same "
+                    f"share on all nodes, or begin a new repository with {TAKE}"
                 )
-            await self._repository.run("stanza-upgrade" if known else "stanza-create")
-            catalog = await self._repository.catalog()
-        self.has_stanza = True
-        return catalog
+            self._look_due_s = running_time_s() + WRITER_CHECK_S
+            return catalog
 
-    async def _look(self, log: PrimaryLog, catalog: Catalog) -> Catalog:
-        used = (await self._other.origin(self._repository.settings.data_folder)).used_timeline
-        own = (one for one in catalog.backups if one.database == catalog.databases[-1])
-        self.backups = [one for one in own if one.shown.timeline > used and log.history.contains(one)]
-        self._is_whole = self._is_whole and bool(self.backups)
-        return catalog
+    async def _only_read(self, writer: str) -> None:
+        """`writer` is empty if the repository has another database."""
+        self.writes, self._is_whole, self.backups = False, False, []
+        other = f"{writer} writes to the repository; if this database replaces it, run {TAKE}; else set another stanza"
+        self.problem = f"nothing is backed up, because {other if writer else OTHER_DATABASE}"
+        await self._repository.let_archiver("discard")
+        await self._note(only_reads=True)
 
-    async def _fill_gaps(self, log: PrimaryLog, backup: Backup) -> bool:
-        """Archive the files that a former primary has not. Return False if this node does not have them any more."""
-        repository, lost = self._repository, list[str]()
-        needed = (name for name in log.history.files(backup.begin, log.end, log.file_bytes) if name not in log.waiting)
-        for folder, names in groupby(needed, lambda name: name[:16]):
-            archived = {name[:24] for name in await repository.archived(backup.database, folder) if name[24:25] == "-"}
-            for name in sorted({*names} - archived):
-                words = (repository.settings.data_folder, name, str(begin_of(name, log.file_bytes)))
-                end = await repository.shell(PUSH, repository.starter, *words)
-                if end.exit_code not in {0, GONE}:
-                    raise ResourceFailed(f"{name} cannot be archived: {end.text}")
-                lost += [name] * (end.exit_code == GONE)
-        if lost:
-            self._context.log(
-                f"the archive lacks {len(lost)} files from {lost[0]} to {lost[-1]}, and no restore can pass them; "
-                "making a new backup",
-                level="warning",
+    async def _require_continuation(
+        self, catalog: Catalog, writer: Writer | None, log: PrimaryLog, origin: Origin
+    ) -> None:
+        """Refuse a repository in which the WAL of this primary could get the same names as that of another one."""
+        if not is_own_database(catalog, log.data, origin):
+            raise ResourceFailed(OTHER_DATABASE)
+        if not catalog.databases:
+            return
+        database, timeline = catalog.databases[-1], log.history.timeline
+        newest = database.newest_file
+        is_ahead = newest[:8] == f"{timeline:08X}" and begin_of(newest, log.file_bytes) > log.end
+        has_moved = writer is not None and writer.timeline > (
+            timeline if writer.origin == origin else origin.used_timeline
+        )
+        if is_ahead or has_moved or await foreign_timeline(self._repository, database, log):
+            raise ResourceFailed(
+                f"{name_of(writer)} has archived a timeline that this database would use, too; restore again and "
+                "then take the repository, or keep these data and set another stanza in backup_options"
             )
-        return not lost
+
+    async def _claim(
+        self, record: BackupRecord, catalog: Catalog, known: Writer | None, log: PrimaryLog, origin: Origin
+    ) -> tuple[Catalog, Writer]:
+        """Record this primary in the repository, and only then let it archive."""
+        repository, timeline = self._repository, log.history.timeline
+        if is_new := not catalog.databases or catalog.databases[-1].data != log.data:
+            await repository.run("stanza-upgrade" if catalog.databases else "stanza-create")
+            catalog = await repository.catalog()
+        name, database = f"resource {self._context.name} on {self._context.node}", catalog.databases[-1]
+        writer = replace(known or Writer(), id=record.writer, name=name, timeline=timeline, origin=origin)
+        if known is None or database.newest_file[:8] > f"{timeline:08X}":
+            foreign = await foreign_timeline(repository, database, log)
+            later = (one for one in catalog.backups if one.shown.timeline >= min(foreign, timeline + 1) > 0)
+            names = {*writer.foreign_backups, *(one.shown.name for one in later)}
+            writer = replace(writer, foreign_timeline=foreign, foreign_backups=tuple(sorted(names)))
+        if writer != known or is_new or not self.writes:
+            await repository.put(WRITER_FILE, encode(writer).decode())
+        await repository.let_archiver("write")
+        self.writes, self.problem = True, ""
+        if writer.foreign_timeline:
+            self.problem = (
+                f"another copy of the database has archived timeline {writer.foreign_timeline}, so a restore can mix "
+                "up their data; set a new stanza in backup_options"
+            )
+        return catalog, writer
+
+    async def _count_backups(self, record: BackupRecord, catalog: Catalog, writer: Writer, log: PrimaryLog) -> None:
+        own = (one for one in catalog.backups if one.database == catalog.databases[-1] and log.history.contains(one))
+        used, foreign = writer.origin.used_timeline, writer.foreign_backups
+        self.backups = [one for one in own if one.shown.timeline > used and one.shown.name not in foreign]
+        self._is_whole = self._is_whole and bool(self.backups)
+        if lacks_backup(record, catalog):
+            await self._note_loss(f"backup {record.backup} has disappeared from the repository")
+        if lacks_backup(record, catalog) or not record.backup:
+            await self._note(backup="", backup_s=0.0, verified_s=0.0)
+        await self._note(only_reads=False, timeline=log.history.timeline)
+
+    async def _complete_archive(self, catalog: Catalog, log: PrimaryLog) -> None:
+        """Archive what is missing. The newest backup counts only if the archive leads from it to the current data."""
+        first = min((one.shown.timeline for one in self.backups), default=log.history.timeline)
+        await add_history_files(self._repository, catalog.databases[-1], log, first)
+        if self.backups:
+            newest = self.backups[-1]
+            if lost := await fill_gaps(self._repository, log, newest):
+                await self._note_loss(
+                    f"the archive lacks WAL files from {lost[0]} to {lost[-1]}, and no restore can pass them from "
+                    f"backup {newest.shown.name}"
+                )
+            else:
+                await self._note(backup=newest.shown.name, backup_s=newest.shown.ended_s)
+                self._is_whole = True
+        self._gaps_due_s = running_time_s() + GAP_CHECK_S
+
+    async def _note_loss(self, loss: str) -> None:
+        self._is_whole = False
+        self._context.log(loss, level="warning")
+        await self._note(loss=loss)

@@ -10,6 +10,7 @@ from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
+from quorate.files.mounts import mount_of
 from quorate.files.paths import flush_folder, locate_file, read_start
 from quorate.model.base import Damaged, Value, decode, encode
 from quorate.model.resources.database_jobs import FoundData
@@ -44,7 +45,7 @@ class OtherData:
 
     def __init__(self, folders: Folders, server: Server) -> None:
         self._folders, self._server = folders, server
-        self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S)
+        self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S, is_shared=True)
 
     async def on_disk(self, work: Callable[[], T]) -> T:
         """Return the result of work that blocks."""
@@ -83,8 +84,8 @@ class OtherData:
             lock = named / "postmaster.pid"
             if lock.exists() and os.fsencode(self._folders.run) not in read_start(str(lock), 4096):
                 raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
-            if named != data and (os.path.ismount(named) or os.path.ismount(data)):
-                raise ResourceFailed(f"a mount point cannot be renamed; put the data into {data} yourself")
+            if named != data:
+                require_renamable(named, data)
             find_programs(there, version)
             return FoundData(folder=str(named), version=version)
 
@@ -123,6 +124,16 @@ class OtherData:
         """Let the data count as an unfinished copy of no version, so that they get a full copy."""
         await self._folders.begin_copy(settings)
         await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
+
+
+def require_renamable(*folders: Path) -> None:
+    """Raise ResourceFailed for a mount point. Only the mount table shows a bind mount within one file system."""
+    for folder in folders:
+        if not folder.is_symlink() and mount_of(folder).point == folder.resolve():
+            raise ResourceFailed(
+                f"{folder} is a mount point, which cannot be renamed; restore with --folder-only, stop the group, put "
+                "the files into the data folder yourself, and run `quorate replica adopt`"
+            )
 
 
 def _swap(data: str, new_name: str, number: int) -> None:

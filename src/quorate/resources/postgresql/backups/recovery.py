@@ -14,8 +14,8 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import RestoreTarget
-from quorate.resources.postgresql.backups.catalog import Backup, begin_of, file_of
-from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, Repository
+from quorate.resources.postgresql.backups.catalog import Backup, History, begin_of, file_of
+from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, SESSION_OPTIONS, Repository
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import log_place
 from quorate.resources.postgresql.server import STANDBY_MARK
@@ -40,6 +40,24 @@ rm -f archive_status/*.ready archive_status/"$last".done
 [ "$bytes" = 0 ] || mv last "$last"
 cd .. && rm recovery.signal && touch standby.signal {STANDBY_MARK} && sync --file-system . pg_wal/."""
 """Removes the log after a place, and all later timelines. The next start would apply them."""
+READ_ALL: Final = """programs=$1 data=$2; export PGOPTIONS="$3" PGDATABASE=postgres; shift 3
+own=$(mktemp -d) && cd "$data" && echo 'local all all trust' >"$own/access" || exit
+trap 'rm -r "$own"' EXIT
+export PGHOST="$own"
+mv standby.signal recovery.signal && : >postgresql.auto.conf || exit
+{ "$programs/postgres" -D "$data" --config_file=/dev/null --hba_file="$own/access" --ident_file=/dev/null \\
+    --unix_socket_directories="$own" "$@"; touch "$own/ended"; } >"$own/log" 2>&1 </dev/null &
+until "$programs/pg_isready" --quiet; do
+    [ ! -e "$own/ended" ] || { grep -E 'FATAL|PANIC' "$own/log" | grep -v 'the database system is'; exit 1; }
+    sleep 0.2
+done
+"$programs/pg_dumpall" >/dev/null; status=$?
+read -r main <postmaster.pid && kill -INT "$main"; wait
+[ $status = 0 ] || exit $status
+"$programs/pg_controldata" . | grep -q 'checksum version: *0' || "$programs/pg_checksums" --check . >/dev/null"""
+"""Promotes a scratch copy, reads all its tables, and checks the checksums of all pages."""
+_ISOLATED: Final = {"autovacuum": "off", "fsync": "off", "max_worker_processes": "0", "restore_command": "false"}
+"""Without background workers, no subscription and no job of an extension reaches another server."""
 _SETTINGS: Final = {
     "archive_cleanup_command": "",
     "archive_mode": "off",
@@ -93,27 +111,30 @@ class Recovery:
         words += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
         await self._repository.run("--repo=1", *words, "restore", limit_ms=LONG_LIMIT_MS)
 
-    async def apply_log(self, target: RestoreTarget) -> Recovered:
-        """Apply the archive up to the target, which must name a timeline."""
+    async def apply_log(self, target: RestoreTarget, history: History, must_reach: int = 0) -> Recovered:
+        """Apply the archive along a history up to the target. Without a target, get at least to `must_reach`."""
+        newest, _ = await self._repository.newest_file(self._backup.database, history)
         stop = f"name={target.name}"
         if target.time_s:
             stop = f"time={datetime.fromtimestamp(target.time_s, UTC):%Y-%m-%d %H:%M:%S.%f}+00"
         to_end = not (target.time_s or target.name)
-        said = await self._run(target.timeline, "lsn=FFFFFFFF/FFFFFFFF" if to_end else stop)
+        said = await self._run(history.timeline, "lsn=FFFFFFFF/FFFFFFFF" if to_end else stop)
         last_s = _time_after("last completed transaction was at log time", said)
         if to_end and _NOT_REACHED in said and (last := re.search(r"redo done at (\S+)", said)):
-            said = await self._run(target.timeline, stop := f"lsn={last[1]}")
+            said = await self._run(history.timeline, stop := f"lsn={last[1]}")
         if _NOT_REACHED in said:
             ends = f"its last commit is from {time_text(last_s)}" if last_s else "it has no commit after the backup"
             raise ResourceFailed(f"the archive ends before the target; {ends}; without a target, all of it is restored")
         if _REACHED in said:  # only a stop without a new restart point writes the exact end into the control file
-            said = await self._run(target.timeline, stop)
+            said = await self._run(history.timeline, stop)
         if _REACHED not in said:
             reasons = re.findall(r"(?:FATAL|PANIC|ERROR): +(.*)", said)
             raise ResourceFailed(f"the archive cannot be applied: {'; '.join(reasons) or said.strip()[-300:]}")
         timeline, end, file_bytes = await self._end()
-        newest = self._backup.database.newest_file
-        if to_end and int(newest[:8] or "0", 16) == target.timeline and end < begin_of(newest, file_bytes):
+        if newest:  # an ancestor can go on after the branch
+            branch = history.earlier.get(int(newest[:8], 16), 1 << 64)
+            must_reach = max(must_reach, min(begin_of(newest, file_bytes), branch - branch % file_bytes))
+        if to_end and end < must_reach:
             before = f"; restore to a time before {time_text(last_s)}" if last_s else ""
             raise ResourceFailed(f"the archive has a gap at {file_of(timeline, end, file_bytes)}{before}")
         words = (file_of(timeline, end, file_bytes), str(end % file_bytes), str(file_bytes))
@@ -123,18 +144,33 @@ class Recovery:
         next_s = _time_after(r"stopping before \w+ of transaction \d+, time", said)
         return Recovered(timeline=timeline, end=end, last_commit_s=last_s, next_commit_s=next_s)
 
+    async def read_all(self) -> None:
+        """Start the restored data without network and archiving, and check them. Nobody may use them afterwards."""
+        words = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
+        end = await self._repository.shell(READ_ALL, *words, limit_ms=LONG_LIMIT_MS)
+        if end.exit_code != 0:
+            raise ResourceFailed(f"the restored database cannot be read: {end.text}")
+
+    def _options(self, more: Mapping[str, str]) -> list[str]:
+        given = self._settings.given
+        values = _SETTINGS | {
+            "max_locks_per_transaction": given.get("max_locks_per_transaction", "64"),
+            "max_prepared_transactions": given.get("max_prepared_transactions", "1000"),
+            "shared_preload_libraries": ", ".join(self._settings.preload),
+        }
+        return [f"--{name}={value}" for name, value in {**values, **more}.items()]
+
     async def _run(self, timeline: int, stop: str) -> str:
         """Run a server that accepts no client, until it ends. Return its last messages."""
         settings = self._settings
         fetch = ("/bin/sh", self._repository.starter, f"--pg1-path={settings.data_folder}", "--no-archive-async")
-        values = _SETTINGS | {
+        values = {
             # PostgreSQL takes a failure for the end of the archive, unless its status is above 125.
             "restore_command": f"{shlex.join(fetch)} archive-get %f %p || exit $(($? == 1 ? 1 : 255))",
-            "recovery_target_timeline": str(timeline),
-            "max_prepared_transactions": settings.given.get("max_prepared_transactions", "1000"),
-            "shared_preload_libraries": ", ".join(settings.preload),
+            # A number needs a history file, which version 1.0.0 did not give to a new repository.
+            "recovery_target_timeline": "current" if timeline == self._backup.shown.timeline else str(timeline),
         }
-        words = (*(f"--{name}={value}" for name, value in values.items()), f"--recovery_target_{stop}")
+        words = (*self._options(values), f"--recovery_target_{stop}")
         server = str(self._programs / "postgres")
         end = await self._repository.shell(RECOVER, server, settings.data_folder, *words, limit_ms=LONG_LIMIT_MS)
         return end.output

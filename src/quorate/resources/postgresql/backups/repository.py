@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import base64
+import hashlib
+import re
 import shlex
 import zlib
-from typing import Final
+from collections.abc import Awaitable, Callable
+from typing import Final, Literal
 
-from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT
+from quorate.model.base import Damaged, decode
+from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT, PROGRAM_PATH, split_options
 from quorate.resources.postgresql.backups.catalog import Catalog, Database, History, read_catalog, read_history
+from quorate.resources.postgresql.backups.writer import WRITER_FILE, Writer
 from quorate.resources.postgresql.configuration import SOCKET_FOLDER
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.history import file_name
@@ -21,11 +26,24 @@ SHORT_LIMIT_MS: Final = 600_000
 LONG_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
 MOST_BYTES: Final = 32 << 20
 CONFIGURATION: Final = "pgbackrest.conf"
+ARCHIVER_CONFIGURATION: Final = "pgbackrest-archive.conf"
+"""The configuration for the archiver. It names a repository only after the primary has proved that it is the writer."""
+_DISCARD: Final = "# discard"
+_LOCATION: Final = re.compile(r"repo1?-(type|path|(sftp-)?host|\w+-(account|bucket|container|endpoint))")
 STARTER: Final = "pgbackrest"
 """The script that runs pgBackRest for this resource. Administrators can use it, too."""
+SESSION_OPTIONS: Final = " ".join(
+    "--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in LOCAL_SESSION.items()
+)
 _DEFAULTS: Final = {"log-level-console": "warn", "log-level-stderr": "off", "log-level-file": "off", "start-fast": "y"}
 
 ARCHIVE: Final = f"""backrest() {{ /bin/sh "${{0%/*}}/{STARTER}" "$@"; }}
+export QUORATE_PGBACKREST="${{0%/*}}/{ARCHIVER_CONFIGURATION}"; tries=100
+until read -r first <"$QUORATE_PGBACKREST"; do
+    [ $((tries -= 1)) != 0 ] || {{ echo 'the repository is not ready; see quorate status' >&2; exit 1; }}
+    sleep 0.1
+done
+[ "$first" != '{_DISCARD}' ] || exit 0
 newest=$(ls pg_wal | grep -x '[0-9A-F]*\\.history' | tail -n 1)
 [ $((0x$(printf %.8s "$2"))) -lt $((0x0$(printf %.8s "$newest"))) ] || {{ backrest archive-push "$1"; exit; }}
 case $2 in *.history)
@@ -40,6 +58,10 @@ status=$?; [ $status = 45 ] || exit $status
 Another node can have archived that file with other bytes after its last entry. pgBackRest then fails with the status
 45. The archiver would try this file for ever, and no other. A history file would be replaced without a warning.
 """
+PUT: Final = """own=$(mktemp -d) || exit
+trap 'rm -r "$own"' EXIT
+printf %s "$3" >"$own/$2" && /bin/sh "$1" --no-archive-async --reset-archive-push-queue-max archive-push "$own/$2" """
+"""Writes a small file into the archive. Newer versions of pgBackRest have no `repo-put`."""
 PACKED: Final = """said=$(/bin/sh "$@" 2>&1) || { printf %s "$said"; exit 1; }; printf %s "$said" | gzip | base64"""
 """Compresses the output of a script, because a call returns only its beginning."""
 
@@ -49,8 +71,9 @@ class Repository:
 
     def __init__(self, context: Context, folders: Folders, settings: Settings) -> None:
         self.settings = settings
-        self._context, self._folders = context, folders
+        self._context, self._folders, self._write = context, folders, folders.for_tasks().write
         self._written: dict[str, str] = {}
+        self._archiver: str | None = None
 
     @property
     def starter(self) -> str:
@@ -58,38 +81,59 @@ class Repository:
         return str(self._folders.run / STARTER)
 
     @property
-    def _stanza(self) -> str:
-        named = (entry.partition("=") for entry in self.settings.backup_options)
-        return next((value.strip() for name, _, value in named if name.strip() == "stanza"), "main")
+    def options(self) -> dict[str, str]:
+        """Return the administrator's options, without the secret ones."""
+        return dict(split_options(self.settings.backup_options))
 
-    async def configure(self, settings: Settings) -> bool:
-        """Write the files for pgBackRest. Return True if they have changed."""
+    @property
+    def location(self) -> str:
+        """Return a digest of the options that say where the repository is."""
+        named = sorted((name, value) for name, value in self.options.items() if _LOCATION.fullmatch(name))
+        return hashlib.sha256(repr((self._stanza, named)).encode()).hexdigest()[:16]
+
+    @property
+    def _stanza(self) -> str:
+        return self.options.get("stanza", "main")
+
+    async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
+        """Write the files for pgBackRest. `before_change` must end all work with the previous files."""
         if not settings.backup_options:
             raise ResourceFailed("this database has no backups; set its property backup_options")
-        self.settings, run = settings, self._folders.run
-        secrets = await self._context.secret("backup_secrets")
-        entries = [*settings.backup_options, *map(str, secrets if isinstance(secrets, list) else ())]
-        given = [(name.strip(), value.strip()) for name, _, value in (entry.partition("=") for entry in entries)]
+        files = await self._files(settings)
+        if files != self._written:
+            await before_change()
+            self._written, self.settings = {}, settings
+            await self.let_archiver("wait")
+            await self._write(settings, files)
+        self._written, self.settings = files, settings
+
+    async def let_archiver(self, action: Literal["wait", "write", "discard"]) -> None:
+        """Choose what the archiver does with WAL files."""
+        text = {"wait": "", "write": self._written.get(CONFIGURATION, ""), "discard": f"{_DISCARD}\n"}[action]
+        if text != self._archiver:
+            self._archiver = None
+            await self._write(self.settings, {ARCHIVER_CONFIGURATION: text})
+            self._archiver = text
+
+    async def _files(self, settings: Settings) -> dict[str, str]:
+        run, secrets = self._folders.run, await self._context.secret("backup_secrets")
+        given = split_options([*settings.backup_options, *map(str, secrets if isinstance(secrets, list) else ())])
+        stanza = dict(split_options(settings.backup_options)).get("stanza", "main")
         options = [*((name, _DEFAULTS[name]) for name in _DEFAULTS if name not in dict(given)), *given]
         lines = (
             "[global]",
             *(f"{name}={value}" for name, value in options if name != "stanza"),
             f"lock-path={run}/{SOCKET_FOLDER}/locks",
-            f"[{self._stanza}]",
+            f"[{stanza}]",
             f"pg1-path={settings.data_folder}",
             f"pg1-port={settings.port}",
             f"pg1-socket-path={run}/{SOCKET_FOLDER}",
         )
-        session = " ".join("--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in LOCAL_SESSION.items())
-        variables = (f"PATH={self._folders.programs}:/usr/local/bin:/usr/bin:/bin", f"PGOPTIONS={session}")
-        words = ("env", *variables, "pgbackrest", f"--config={run}/{CONFIGURATION}", f"--stanza={self._stanza}")
-        files = {CONFIGURATION: "\n".join((*lines, "")), STARTER: f'exec {shlex.join(words)} "$@"\n'}
-        files[ARCHIVE_SCRIPT] = ARCHIVE
-        if files == self._written:
-            return False
-        await self._folders.write(settings, files)
-        self._written = files
-        return True
+        programs = settings.program_folder or self._folders.programs  # a node without data has not looked for them
+        variables = (f"PATH={programs}:{PROGRAM_PATH}", f"PGOPTIONS={SESSION_OPTIONS}")
+        words = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
+        starter = f'exec {words} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIGURATION}}}" "$@"\n'
+        return {CONFIGURATION: "\n".join((*lines, "")), STARTER: starter, ARCHIVE_SCRIPT: ARCHIVE}
 
     async def run(self, *words: str, limit_ms: int = SHORT_LIMIT_MS) -> str:
         """Run a command of pgBackRest, and return its output."""
@@ -123,12 +167,47 @@ class Repository:
 
     async def archived(self, database: Database, folder: str = "") -> list[str]:
         """Return the names in the archive of a database, or in one of its folders, without unfinished files."""
-        path = f"archive/{self._stanza}/{database.archive}/{folder}".rstrip("/")
-        names = (await self.run("--repo=1", "--log-level-console=error", "repo-ls", path)).split()
+        names = (await self._read("repo-ls", database, folder)).split()
         return [name for name in names if not name.endswith(".tmp")]
+
+    async def timelines(self, database: Database) -> set[int]:
+        """Return the timelines of which the archive has any file."""
+        names = (database.newest_file, *await self.archived(database))
+        return {int(name[:8], 16) for name in names if re.match("[0-9A-F]{8}", name)}
 
     async def history(self, database: Database, timeline: int) -> History:
         """Return the history of a timeline. It has no ancestors if the archive has no file for it."""
-        path = f"archive/{self._stanza}/{database.archive}/{file_name(timeline)}"
-        is_there = file_name(timeline) in await self.archived(database)
-        return read_history(timeline, await self.run("--repo=1", "repo-get", path) if is_there else "")
+        return read_history(timeline, await self._text(database, file_name(timeline)) or "")
+
+    async def newest_file(self, database: Database, history: History) -> tuple[str, float]:
+        """Return the newest WAL file of a timeline or its ancestors, and the wall time at which it was archived."""
+        for folder in sorted(await self.archived(database), reverse=True):
+            if re.fullmatch("[0-9A-F]{16}", folder) and int(folder[:8], 16) in {history.timeline, *history.earlier}:
+                names = (name for name in await self.archived(database, folder) if name[24:25] == "-")
+                if name := max(names, default=""):
+                    listed = await self._read("repo-ls", database, folder, "--output=json", f"--filter=^{name[:25]}")
+                    return name[:24], max(map(float, re.findall(r'"time":(\d+)', listed)), default=0.0)
+        return "", 0.0
+
+    async def writer(self, catalog: Catalog) -> Writer | None:
+        """Return the recorded writer. Just after a major upgrade, only the previous archive has the file."""
+        for database in reversed(catalog.databases):
+            if (text := await self._text(database, WRITER_FILE)) is not None:
+                try:
+                    return decode(text.encode(), Writer)
+                except Damaged:
+                    return Writer()
+        return None
+
+    async def put(self, name: str, text: str) -> None:
+        """Write a file into the archive of the current database."""
+        end = await self.shell(PUT, self.starter, name, text)
+        if end.exit_code != 0:
+            raise ResourceFailed(f"{name} cannot be archived: {end.text}")
+
+    async def _text(self, database: Database, name: str) -> str | None:
+        return await self._read("repo-get", database, name) if name in await self.archived(database) else None
+
+    async def _read(self, command: str, database: Database, name: str, *options: str) -> str:
+        path = f"archive/{self._stanza}/{database.archive}/{name}".rstrip("/")
+        return await self.run("--repo=1", "--log-level-console=error", *options, command, path)

@@ -1,0 +1,85 @@
+"""Compares the archive with the history of a primary, and archives the files that it lacks."""
+
+from __future__ import annotations
+
+from itertools import groupby
+from typing import Final
+
+from quorate.model.base import LocalValue
+from quorate.resources.postgresql.backups.catalog import Backup, Database, History, begin_of, read_history
+from quorate.resources.postgresql.backups.repository import Repository
+from quorate.resources.postgresql.history import earlier_history, file_name
+from quorate.resources.postgresql.session import Row
+from quorate.sdk.resource_type import ResourceFailed
+
+PRIMARY_LOG: Final = """WITH own AS (SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline)
+SELECT system_identifier, timeline, pg_current_wal_flush_lsn() - '0/0',
+pg_size_bytes(current_setting('wal_segment_size')), pg_read_file('pg_wal/' || timeline || '.history', 0, 1000000, true),
+(SELECT string_agg(left(name, 24), ' ') FROM pg_ls_archive_statusdir() WHERE name ~ '^[0-9A-F]{24}.ready')
+FROM own, pg_control_system()"""
+PUSH: Final = """own=$(mktemp -d) && cd "$2/pg_wal" || exit
+trap 'rm -r "$own"' EXIT
+cp "$3" "$own" && [ -e "$3" ] && [ $(od -An -tu8 -j8 -N8 "$own/$3") = "$4" ] || exit 200
+/bin/sh "$1" --no-archive-async --reset-archive-push-queue-max archive-push "$own/$3" """
+"""Archives a copy of a file of the log, because the server can reuse the file at any time."""
+GONE: Final = 200
+
+
+class PrimaryLog(LocalValue, kw_only=True):
+    """The log of a primary at one moment."""
+
+    data: str
+    history: History
+    history_text: str
+    end: int
+    file_bytes: int
+    waiting: frozenset[str]
+    """The files that the server itself will archive."""
+
+
+def read_log(row: Row) -> PrimaryLog:
+    """Read the answer to PRIMARY_LOG."""
+    data, timeline, end, file_bytes, history, waiting = row
+    return PrimaryLog(
+        data=data,
+        history=read_history(int(timeline, 16), history),
+        history_text=history,
+        end=int(end),
+        file_bytes=int(file_bytes),
+        waiting=frozenset(waiting.split()),
+    )
+
+
+async def foreign_timeline(repository: Repository, database: Database, log: PrimaryLog) -> int:
+    """Return the highest timeline that another copy of this database has archived, or 0 if none is recognised."""
+    timelines, own = await repository.timelines(database), log.history
+    if (newest := max(timelines, default=0)) > own.timeline:
+        return newest
+    if database.data == log.data:
+        for timeline in sorted(timelines & {own.timeline, *own.earlier}, reverse=True):
+            if (await repository.history(database, timeline)).begin(timeline) not in {0, own.begin(timeline)}:
+                return timeline
+    return 0
+
+
+async def add_history_files(repository: Repository, database: Database, log: PrimaryLog, first: int) -> None:
+    """Archive the missing history files from the timeline `first` on. PostgreSQL archives each of them only once."""
+    archived = await repository.archived(database)
+    for timeline in range(max(first, 2), log.history.timeline + 1):
+        if file_name(timeline) not in archived:
+            await repository.put(file_name(timeline), earlier_history(log.history_text, timeline))
+
+
+async def fill_gaps(repository: Repository, log: PrimaryLog, backup: Backup) -> list[str]:
+    """Archive the missing WAL files since a backup. Return those that this node does not have any more."""
+    lost = list[str]()
+    needed = (name for name in log.history.files(backup.begin, log.end, log.file_bytes) if name not in log.waiting)
+    for folder, names in groupby(needed, lambda name: name[:16]):
+        archived = {name[:24] for name in await repository.archived(backup.database, folder) if name[24:25] == "-"}
+        for name in sorted({*names} - archived):
+            words = (repository.settings.data_folder, name, str(begin_of(name, log.file_bytes)))
+            end = await repository.shell(PUSH, repository.starter, *words)
+            if end.exit_code not in {0, GONE}:
+                raise ResourceFailed(f"{name} cannot be archived: {end.text}")
+            lost += [name] * (end.exit_code == GONE)
+    return lost

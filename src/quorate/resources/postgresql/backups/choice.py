@@ -1,0 +1,73 @@
+"""Chooses the backup and the timeline of a restore. By default, it follows the group's own history (decision 0294)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from quorate.model.base import LocalValue
+from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget
+from quorate.resources.postgresql.backups.catalog import Backup, Catalog, History
+from quorate.resources.postgresql.backups.record import BackupRecord
+from quorate.resources.postgresql.backups.recovery import time_text
+from quorate.resources.postgresql.backups.repository import Repository
+from quorate.resources.postgresql.backups.writer import TAKE, Writer, is_reader, lacks_backup, last_timeline, name_of
+from quorate.sdk.resource_type import ResourceFailed
+
+
+class Choice(LocalValue, kw_only=True):
+    """Where a restore begins, and which timeline it follows."""
+
+    backup: Backup
+    history: History
+    warnings: tuple[str, ...]
+
+
+async def choose(repository: Repository, record: BackupRecord, request: DatabaseJobRequest) -> Choice:
+    """Return the newest backup from which the target can be reached. Raise ResourceProblem."""
+    catalog, target = await repository.catalog(), request.target
+    if lacks_backup(record, catalog) and not target.backup:
+        raise ResourceFailed(
+            f"the repository on this node lacks the newest backup, {record.backup}; mount the right one, restore on "
+            "another node, or name an older backup with --backup"
+        )
+    writer = await repository.writer(catalog)
+    is_own = any(one.data == request.own_data for one in catalog.databases)
+    last = last_timeline(record, writer, request.own_timeline if is_own else 0)
+    histories = dict[str, tuple[History, int]]()
+    for backup in reversed(_candidates(catalog, writer, target)):
+        database = backup.database
+        if database.archive not in histories:
+            timelines = await repository.timelines(database) | {1}
+            timeline = target.timeline or max(one for one in timelines if one <= last or not last)
+            histories[database.archive] = await repository.history(database, timeline), max(timelines)
+        history, newest = histories[database.archive]
+        if history.contains(backup):
+            (detailed,) = (await repository.catalog(backup.shown.name)).backups
+            ignored = newest if newest > history.timeline and not target.timeline else 0
+            return Choice(backup=detailed, history=history, warnings=tuple(_warnings(record, writer, ignored)))
+    raise ResourceFailed("no such backup leads to this timeline; list the backups, and name one with its timeline")
+
+
+def _candidates(catalog: Catalog, writer: Writer | None, target: RestoreTarget) -> list[Backup]:
+    foreign = writer.foreign_backups if writer is not None and not target.backup else ()
+    backups = [
+        one for one in catalog.backups if target.backup in {"", one.shown.name} and one.shown.name not in foreign
+    ]
+    if not backups:
+        raise ResourceFailed(f"the repository has no backup {target.backup}".rstrip())
+    if target.time_s:
+        if target.time_s < (first_s := min(one.shown.ended_s for one in backups)):
+            raise ResourceFailed(f"no backup has ended before this time; the earliest is {time_text(first_s)}")
+        return [one for one in backups if one.shown.ended_s <= target.time_s]
+    return [one for one in backups if target.backup or one.database == catalog.databases[-1]]
+
+
+def _warnings(record: BackupRecord, writer: Writer | None, ignored: int) -> Iterator[str]:
+    if is_reader(record, writer):
+        yield f"{name_of(writer)} writes to this repository; if this database replaces it, run {TAKE}"
+    if ignored:
+        yield f"the restore does not follow timeline {ignored}, because another copy of the database has archived it"
+    elif writer is not None and writer.foreign_timeline:
+        yield "another copy of the database has archived timelines with the same numbers"
+    elif writer is None:
+        yield "the repository records no writer, so a restored copy may have written to it"

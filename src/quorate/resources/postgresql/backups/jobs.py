@@ -1,0 +1,71 @@
+"""Runs long jobs in tasks, and keeps their results for the clients that ask again."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from quorate.model.base import replace
+from quorate.model.resources.database_jobs import DatabaseJob
+from quorate.runtime.tasks import start_task
+from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
+
+JOBS_KEPT: Final = 32
+CANCEL_TIMEOUT_S: Final = 1.0
+
+
+class Jobs:
+    """The jobs of one replica, by their ids."""
+
+    def __init__(self) -> None:
+        self._states: dict[str, DatabaseJob] = {}
+        self._failures: dict[str, str] = {}
+        self._tasks: dict[asyncio.Task[None], str] = {}
+
+    def __contains__(self, name: str) -> bool:
+        """Return True if this job has begun."""
+        return name in self._states
+
+    def running(self, *actions: str) -> list[asyncio.Task[None]]:
+        """Return the tasks of the jobs with these actions, or of all jobs."""
+        return [task for task, action in self._tasks.items() if action in actions or not actions]
+
+    async def start(self, name: str, action: str, work: Callable[[], Awaitable[DatabaseJob]]) -> None:
+        """Begin a job."""
+        task = start_task(self._finish(name, work), action)
+        self._tasks[task], self._states[name] = action, DatabaseJob()
+        task.add_done_callback(self._tasks.pop)
+        for old in [name for name, job in self._states.items() if job.is_done][:-JOBS_KEPT]:
+            del self._states[old]
+            self._failures.pop(old, None)
+        await asyncio.sleep(0)  # a task that is cancelled before its start would not say so
+
+    def note(self, name: str, progress: str) -> None:
+        """Note what a job does now."""
+        self._states[name] = DatabaseJob(progress=progress)
+
+    def state(self, name: str) -> DatabaseJob:
+        """Return the state of a job. Raise ResourceFailed if it has failed: the host hides secrets only in errors."""
+        if name in self._failures:
+            raise ResourceFailed(self._failures[name])
+        return self._states[name]
+
+    async def _finish(self, name: str, work: Callable[[], Awaitable[DatabaseJob]]) -> None:
+        result, failure = DatabaseJob(), "the job was interrupted"
+        try:
+            result, failure = await work(), ""
+        except ResourceProblem as problem:
+            failure = str(problem)
+        finally:
+            self._states[name] = replace(result, is_done=True)
+            if failure:
+                self._failures[name] = failure
+
+
+async def cancel(*tasks: asyncio.Task[object]) -> None:
+    """Cancel tasks, and wait briefly. A killed program that waits for a share must not delay a failover."""
+    for task in tasks:
+        task.cancel()
+    if tasks:
+        await asyncio.wait(tasks, timeout=CANCEL_TIMEOUT_S)

@@ -1,0 +1,49 @@
+"""Tries the properties for backups on a node, before the cluster stores them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Final
+
+from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
+from quorate.resources.job_schedule import schedule_problem
+from quorate.resources.postgresql.backup_properties import PROGRAM_PATH, split_options
+from quorate.resources.postgresql.manifest import Settings
+
+TRY: Final = f"""PATH=$1:{PROGRAM_PATH} folder=$2
+command -v pgbackrest >/dev/null || {{ echo 'ERROR: pgBackRest is not installed'; exit; }}
+file=$(mktemp) && trap 'rm "$file"' EXIT && printf %s "$BACKUP_OPTIONS" >"$file" || exit
+for command in backup archive-push restore; do pgbackrest --config="$file" help $command 2>&1 | head -n 20; done
+[ "$folder" ] || exit
+while [ ! -e "$folder" ]; do folder=$(dirname "$folder"); done
+[ -w "$folder" ] || [ -r "$2/backup" ] || echo "ERROR: $2 has no repository, and $(id -un) cannot create one there" """
+"""`help` checks names and values, but needs neither the secrets nor the repository."""
+
+
+def _failed(name: str, reason: str) -> NodeCheck:
+    return NodeCheck(code=VALUES_WORK, words=f"{name} can be used", passed=False, reason=reason, property=name)
+
+
+def check_schedules(settings: Settings) -> tuple[NodeCheck, ...]:
+    """Return a failed check for each schedule that cannot be read."""
+    return tuple(
+        _failed(name, reason)
+        for name in ("backup_schedule", "full_backup_schedule", "verify_schedule")
+        if (schedule := getattr(settings, name)) and (reason := schedule_problem(schedule, ""))
+    )
+
+
+async def check_options(
+    settings: Settings, programs: Path, run: Callable[..., Awaitable[tuple[bool, str]]]
+) -> tuple[NodeCheck, ...]:
+    """Return a failed check for each fault in `backup_options`. `run` takes the words and variables of a program."""
+    if not (options := split_options(settings.backup_options)):
+        return ()
+    given, lines = dict(options), "".join(f"{name}={value}\n" for name, value in options if name != "stanza")
+    is_local = given.get("repo1-type", "posix") in {"posix", "cifs"} and "repo1-host" not in given
+    folder = given.get("repo1-path", "/var/lib/pgbackrest") if is_local else ""
+    _, output = await run("/bin/sh", "-c", TRY, "sh", str(programs), folder, BACKUP_OPTIONS=f"[global]\n{lines}")
+    faults = re.findall(r"(?:ERROR: (?:\[\d+\]: )?|WARN: configuration file contains )(.*)", output)
+    return tuple(_failed("backup_options", f"backup_options: {fault}") for fault in dict.fromkeys(faults))

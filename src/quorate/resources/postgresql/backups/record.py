@@ -1,0 +1,83 @@
+"""What the cluster remembers about the backups of a database. The primary writes it, and all replicas read it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import secrets
+
+from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.resources.database_jobs import BACKUP_RECORD
+from quorate.sdk.resource_type import Context, ResourceFailed
+from quorate.sdk.stored_values import NotStored
+
+
+class BackupRecord(Value, frozen=True, kw_only=True):
+    """All fields except `writer` describe the repository at `location`. Times are wall times, and 0 means never."""
+
+    writer: str = ""
+    """The random id under which this resource writes. No copy of the data or of the configuration contains it."""
+    location: str = ""
+    only_reads: bool = False
+    timeline: int = 0
+    """The last timeline on which this resource was the writer."""
+    backup: str = ""
+    backup_s: float = 0.0
+    verified_s: float = 0.0
+    verify_failed_s: float = 0.0
+    loss: str = ""
+    """What the repository has lost since the last scheduled or manual backup."""
+
+    def at(self, location: str) -> BackupRecord:
+        """Return what is known about the repository at a location."""
+        return self if location == self.location else BackupRecord(writer=self.writer, location=location)
+
+
+class StoredRecord:
+    """Keeps the record in the cluster database. A primary that has its id needs no database to make backups."""
+
+    def __init__(self, context: Context) -> None:
+        self.value: BackupRecord | None = None
+        self._context = context
+        self._stored: BackupRecord | None = None
+        self._token: int | None = None
+        """The assignment under which this node owns the record."""
+        self._one = asyncio.Lock()
+
+    async def read(self) -> BackupRecord:
+        """Read the record from the cluster database. Raise ResourceFailed."""
+        try:
+            stored = await self._context.stored_values.read(BACKUP_RECORD)
+            return decode(stored, BackupRecord) if stored else BackupRecord()
+        except Damaged:
+            return BackupRecord()
+        except NotStored as problem:
+            raise ResourceFailed(f"the record of the backups cannot be read: {problem}") from problem
+
+    async def follow(self) -> BackupRecord:
+        """Take the record that the primary has written. Raise ResourceFailed."""
+        self.value, self._token = await self.read(), None
+        return self.value
+
+    async def own(self) -> BackupRecord:
+        """Return the record for a primary, with a stored writer id. Raise ResourceFailed."""
+        if self.value is None or self._token != self._context.token:
+            record = await self.read()
+            if not record.writer:
+                record = replace(record, writer=secrets.token_hex(8))
+                try:
+                    await self._context.stored_values.write(BACKUP_RECORD, encode(record))
+                except NotStored as problem:
+                    raise ResourceFailed(f"the record of the backups cannot be written: {problem}") from problem
+            self.value, self._stored, self._token = record, record, self._context.token
+        return self.value
+
+    async def change(self, location: str, **fields: object) -> None:
+        """Change fields of the owned record. If they cannot be stored now, the next call stores them."""
+        async with self._one:
+            self.value = record = replace((await self.own()).at(location), **fields)
+            if record != self._stored:
+                self._stored = None  # a write that fails can still arrive
+                with contextlib.suppress(NotStored):
+                    await self._context.stored_values.write(BACKUP_RECORD, encode(record))
+                    self._stored = record

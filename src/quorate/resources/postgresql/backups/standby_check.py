@@ -1,0 +1,46 @@
+"""Proves that a standby sees the repository of its primary. After a failover, it would be too late to find that out."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.resources.postgresql.backups.record import BackupRecord
+from quorate.resources.postgresql.backups.repository import Repository
+from quorate.resources.postgresql.backups.writer import lacks_backup
+from quorate.runtime.clock import running_time_s
+from quorate.sdk.resource_type import ResourceProblem
+
+REPEAT_S: Final = 300.0
+
+
+class StandbyCheck:
+    """Looks for the writer and the newest backup that the cluster remembers."""
+
+    def __init__(self, repository: Repository) -> None:
+        self.problem = ""
+        self._repository = repository
+        self._proved: BackupRecord | None = None
+        self._has_failed = False
+        self._due_s = 0.0
+
+    async def look(self, record: BackupRecord) -> None:
+        """Check the repository if that is due. Only a second failure counts, because the primary may be changing it."""
+        if record == self._proved and running_time_s() < self._due_s:
+            return
+        fault = await self._fault(record) if record.timeline and not record.only_reads else ""
+        self.problem = fault if self._has_failed else ""
+        self._proved, self._has_failed = None if fault else record, bool(fault)
+        self._due_s = running_time_s() + REPEAT_S
+
+    async def _fault(self, record: BackupRecord) -> str:
+        try:
+            catalog = await self._repository.catalog()
+            writer = await self._repository.writer(catalog)
+        except ResourceProblem as problem:
+            return f"the repository cannot be read: {problem}"
+        if writer is not None and writer.id == record.writer and not lacks_backup(record, catalog):
+            return ""
+        return (
+            "the repository is not the one that the primary writes to, so backups would stop after a failover; "
+            "mount the same share on all nodes, or use an object store"
+        )

@@ -1,0 +1,80 @@
+"""Decides which resource may write to a repository, and whose history a restore follows (decision 0294)."""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+from quorate.model.base import Value
+from quorate.model.shown_text import printable_text
+from quorate.resources.postgresql.backups.catalog import Catalog
+from quorate.resources.postgresql.backups.other_data import Origin
+from quorate.resources.postgresql.backups.record import BackupRecord
+
+WRITER_FILE: Final = "quorate.writer"
+"""The file in the archive with the `Writer`."""
+TAKE: Final = "`quorate postgresql take-repository`"
+
+
+class Writer(Value, frozen=True, kw_only=True):
+    """The resource that writes to a repository."""
+
+    id: str = ""
+    """Empty if the file is damaged."""
+    name: str = "an unknown resource"
+    timeline: int = 0
+    """Its newest timeline. It is recorded before any WAL of this timeline is archived."""
+    origin: Origin = Origin()
+    foreign_timeline: int = 0
+    """The highest timeline that another copy of the database has archived, as version 1.0.0 allowed."""
+    foreign_backups: tuple[str, ...] = ()
+
+
+def name_of(writer: Writer | None) -> str:
+    """Return how people know the writer."""
+    return printable_text(writer.name)[:100] if writer is not None else "another resource"
+
+
+def is_own_database(catalog: Catalog, data: str, origin: Origin) -> bool:
+    """Return True if the stanza is new, or belongs to these data or to those that they have replaced."""
+    return not catalog.databases or catalog.databases[-1].data in {data, *origin.given_up}
+
+
+def access(
+    record: BackupRecord, writer: Writer | None, catalog: Catalog, data: str, origin: Origin
+) -> Literal["write", "read", "missing"]:
+    """Return what a primary may do with a repository. *missing*: it is not the one that the cluster remembers."""
+    if not is_own_database(catalog, data, origin):
+        return "read"
+    if writer is not None:
+        return "write" if writer.id == record.writer else "read"
+    if record.only_reads:
+        return "read"
+    if record.timeline:
+        return "write" if any(one.shown.name == record.backup for one in catalog.backups) else "missing"
+    # Version 1.0.0 recorded no writer. A resource that began with other data has got these from the repository.
+    known = {one.data for one in catalog.databases}
+    began_here = not origin.number or (bool(origin.given_up) and known.issuperset(origin.given_up))
+    return "write" if began_here or not catalog.backups else "read"
+
+
+def is_reader(record: BackupRecord, writer: Writer | None) -> bool:
+    """Return True if another resource is known to write to the repository."""
+    return writer.id != record.writer if writer is not None else record.only_reads
+
+
+def last_timeline(record: BackupRecord, writer: Writer | None, of_cluster: int) -> int:
+    """Return the highest timeline that a restore may follow by default, or 0 if nothing is known.
+
+    `of_cluster` is the timeline of the replicas. It is ahead of the records if the primary runs version 1.0.0.
+    """
+    recorded = writer.timeline if writer is not None else 0
+    if is_reader(record, writer):
+        return record.timeline or recorded
+    if writer is not None and writer.foreign_timeline:
+        return recorded
+    return max(record.timeline, recorded, of_cluster)
+
+
+def lacks_backup(record: BackupRecord, catalog: Catalog) -> bool:
+    """Return True if the repository has neither the newest backup that the cluster remembers nor a later one."""
+    return bool(record.backup) and all(one.shown.ended_s < record.backup_s for one in catalog.backups)
