@@ -28,7 +28,7 @@ from quorate.api.inputs import MAX_BODY_VALUES
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES, Route
 from quorate.control.execution.access import Role
 
-pytestmark = pytest.mark.no_cover
+pytestmark = [pytest.mark.no_cover, pytest.mark.timeout(900)]  # an administrator sends hundreds of large bodies
 
 LONGEST_STEP_S = 0.4
 """The sentinel kills a service that makes no progress for about a second."""
