@@ -144,11 +144,11 @@ groups:
           next_step: See the reason with "quorate status".
 
       - alert: QuoratePostgresqlBackupOld
-        expr: time() - max by (cluster, group) (quorate_cluster_postgresql_backup_timestamp_seconds) > 2 * 86400
+        expr: time() - max by (cluster, group) (quorate_cluster_postgresql_backup_timestamp_seconds != 0) > 8 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: Group {{ $labels.group }} has no backup from the last two days.
+          summary: Group {{ $labels.group }} has no backup from the last eight days.
           next_step: Make one with "quorate postgresql backup {{ $labels.group }}".
 
       - alert: QuoratePostgresqlNotVerified

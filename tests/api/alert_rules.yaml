@@ -69,8 +69,8 @@ tests:
       - {series: 'quorate_cluster_replica_lag_bytes{cluster="good", group="db", node="n2"}', values: 4096x70}
       - {series: 'quorate_cluster_postgresql_backup_problem{cluster="bad", group="db"}', values: 1x70}
       - {series: 'quorate_cluster_postgresql_backup_problem{cluster="good", group="db"}', values: 0x70}
-      - {series: 'quorate_cluster_postgresql_backup_timestamp_seconds{cluster="bad", group="db"}', values: -200000x70}
-      - {series: 'quorate_cluster_postgresql_backup_timestamp_seconds{cluster="good", group="db"}', values: -90000x70}
+      - {series: 'quorate_cluster_postgresql_backup_timestamp_seconds{cluster="bad", group="db"}', values: -800000x70}
+      - {series: 'quorate_cluster_postgresql_backup_timestamp_seconds{cluster="good", group="db"}', values: -620000x70}
       - {series: 'quorate_cluster_postgresql_verified_timestamp_seconds{cluster="bad", group="db"}', values: -3000000x70}
       - {series: 'quorate_cluster_postgresql_verified_timestamp_seconds{cluster="good", group="db"}', values: -700000x70}
     promql_expr_test:

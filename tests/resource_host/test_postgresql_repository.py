@@ -38,12 +38,14 @@ MIB = 1 << 20
 PGBACKREST = """#!/bin/sh
 here=${0%/*}; shift 2; echo "$*" >>$here/calls
 case "$*" in
+--repo=2*repo-ls*) echo quorate.writer ;;
+--repo=2*repo-get*writer) cat $here/second ;;
 *info) cat $here/info ;;
 *stanza-upgrade) sed -i 's/-id": 6/-id": 7/' $here/info ;;
 *backup) cp $here/later $here/info ;;
 *repo-ls*) cat $here/names; echo; ls $here | grep writer || true ;;
 *repo-get*writer) cat $here/quorate.writer ;;
-*archive-push*writer) cp "$4" $here ;;
+*archive-push*writer) cp "$4" $here; cp "$4" $here/second ;;
 *repo-get*) printf '1\\t0/300028\\tno target\\n' ;;
 *archive-get*) exit $(cat $here/get) ;;
 *archive-push*) exit $(cat $here/push) ;;
@@ -153,11 +155,11 @@ class Node:
         await asyncio.gather(*filter(None, [self.backups._work]), *self.backups._jobs.running())
 
     async def archive(self, file: str) -> int | None:
-        script = f"cd {self.data} && sh ../run/pgbackrest-archive pg_wal/{file} {file}"
+        script = f"cd {self.data} && sh {self.data.parent}/run/pgbackrest-archive pg_wal/{file} {file}"
         return (await self.backups._repository.shell(script)).exit_code
 
-    async def restore(self, name: str, target: RestoreTarget, action: Any = "restore") -> DatabaseJob:
-        request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=name, action=action, target=target))
+    async def restore(self, name: str, target: RestoreTarget, action: Any = "restore", **more: Any) -> DatabaseJob:
+        request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=name, action=action, target=target, **more))
         await self.backups.job(request)
         await self.finish()
         return msgspec.convert(await self.backups.job(request), DatabaseJob)
@@ -301,6 +303,9 @@ async def test_data_that_are_not_ready_cannot_be_adopted(tmp_path: Path, file: s
         ({}, None, Origin(number=1, given_up=("7",)), "write", 6),
         ({}, None, Origin(number=2, given_up=("7", "5")), "read", 6),
         ({}, None, Origin(number=1), "read", 6),
+        ({}, None, Origin(used_timeline=3), "read", 6),  # a new group on the folder of a restore
+        ({"timeline": 3}, Writer(), Origin(), "missing", 3),
+        ({"timeline": 3, "only_reads": True}, Writer(), Origin(), "read", 3),
         ({"only_reads": True}, None, Origin(), "read", 0),
         ({"timeline": 3, "backup": "other"}, None, Origin(), "missing", 6),
         ({"timeline": 3}, Writer(id="own", timeline=4), Origin(), "write", 6),
@@ -379,3 +384,91 @@ def test_verification_is_due_once_and_after_a_failure_again_six_hours_later() ->
 async def test_disk_work_of_several_tasks_does_not_look_like_a_hanging_disk(tmp_path: Path) -> None:
     node = Node(tmp_path)
     assert await asyncio.gather(*(node.backups.other_data.origin(str(node.data)) for _ in range(3))) == [Origin()] * 3
+
+
+@pytest.mark.parametrize("writer", [None, Writer(id="other")])
+def test_writer_keeps_its_wal_if_the_share_of_another_database_is_mounted(writer: Writer | None) -> None:
+    record = BackupRecord(writer="own", timeline=2)
+    assert access(record, writer, read_catalog(info(data=6)), "7", Origin()) == "missing"
+
+
+@pytest.mark.parametrize(("branch", "is_own"), [("300028", True), ("200028", False)])
+async def test_reader_follows_its_own_timeline_only_if_version_1_0_has_archived_it(
+    tmp_path: Path, branch: str, is_own: bool
+) -> None:
+    node = Node(tmp_path)
+    node.prepare(info=info(("full", 1, 1, 9)), names="00000002.history 00000003.history")
+    node.prepare(pgbackrest=PGBACKREST.replace("300028", branch))
+    await node.backups.other_data.put_in_place(node.settings, Adoption(1, "", ("5",), 1))
+    await node.keep()
+    plan = await node.restore("a", RestoreTarget(), "plan")
+    assert ("does not follow timeline 3" in plan.warnings[-1]) == is_own
+    if is_own:
+        with pytest.raises(ResourceFailed, match="nothing is backed up"):
+            await node.restore("b", RestoreTarget(), "archive")
+
+
+async def test_interrupted_verification_does_not_begin_again_on_the_next_primary(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.settings = replace(node.settings, verify_schedule="@yearly")
+    node.prepare(info=info(("full", 2, 5, 9)), names="00000002.history")
+    for runs in (1, 0):
+        await node.keep()
+        async with node.backups._primary()._one_look:  # the verification waits here
+            await node.backups.step()
+            running = len(node.backups._jobs.running("verify"))
+            await node.backups.stop_all()
+        assert running == runs
+
+
+async def test_second_repository_of_another_writer_gets_nothing_until_it_is_taken(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.settings = replace(node.settings, backup_options=["repo1-path=/own", "repo2-path=/shared"])
+    node.prepare(info=info(("full", 2, 5, 9)), second='{"id": "x", "name": "shop"}')
+    await node.keep()
+    assert ("shop writes to repo2" in node.backups.problem, node.calls("push")) == (True, [])
+    await node.restore("a", RestoreTarget(), "take")
+    assert not node.backups.problem
+
+
+async def test_backup_from_before_a_major_upgrade_need_not_reach_the_newest_commits(tmp_path: Path) -> None:
+    node, (stanza,) = Node(tmp_path), json.loads(info(("full", 1, 1, 9), data=6))
+    stanza["db"].append({"id": 2, "system-id": 7, "version": "17"})
+    node.prepare(info=json.dumps([stanza]), said="shutdown at recovery target")
+    assert (await node.restore("a", RestoreTarget(backup="full1"), must_reach=5 * MIB)).found
+    assert (await node.restore("b", RestoreTarget(backup="full1"), "plan")).is_former_database
+
+
+async def test_standby_says_that_it_could_not_write_to_the_repository(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.settings = replace(node.settings, backup_options=[f"repo1-path={tmp_path}"])
+    node.prepare(info=info(("full", 2, 5, 9)))
+    await node.keep()
+    await node.backups.stop_primary()
+    (tmp_path / "archive").mkdir()
+    (tmp_path / "archive/main").symlink_to("/proc/sys")  # not even root can write there
+    for _ in range(2):
+        await node.backups._watch(runs=True)
+    assert "cannot write to the repository" in node.backups.problem
+
+
+async def test_waiting_archiver_drops_wal_only_above_the_limit_of_its_queue(tmp_path: Path) -> None:
+    node, names = Node(tmp_path), [f"00000002000000000000000{number}" for number in range(3)]
+    (node.programs / "pgbackrest").unlink()  # the real one decides
+    node.settings = replace(node.settings, backup_options=["repo1-path=/nowhere", "archive-push-queue-max=2MB"])
+    await node.backups.before_promotion()
+    script = tmp_path / "run/pgbackrest-archive"
+    script.write_text("sleep() { :; }\n" + script.read_text())
+    (node.data / "pg_wal/archive_status").mkdir()
+    for name, status in zip(names, (1, 1, 0), strict=True):
+        (node.data / "pg_wal" / name).write_bytes(bytes(MIB))
+        (node.data / f"pg_wal/archive_status/{name}.ready").touch()
+        assert await node.archive(names[0]) == status
+
+
+async def test_rest_of_a_verification_in_a_tablespace_does_not_prevent_a_new_copy(tmp_path: Path) -> None:
+    node, space = Node(tmp_path), tmp_path / "space"
+    (space / "restored-a/PG_15_1").mkdir(parents=True)
+    (tmp_path / "data.restored-a.incomplete").write_text(f"id\0{space}/restored-a")
+    await node.backups.before_rebuild()
+    assert await Folders("id").replaceable(node.settings, [str(space)]) == (str(space),)

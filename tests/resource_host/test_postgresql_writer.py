@@ -184,3 +184,23 @@ async def test_alter_system_is_refused_from_version_17_and_an_edit_of_its_file_i
     file.write_text("work_mem = '9MB'\n Synchronous_standby_names=''\n")
     await replicas[1].followers()
     assert file.read_text() == "work_mem = '9MB'\n"
+
+
+async def test_rebuild_first_deletes_what_a_verification_has_left_in_a_tablespace(replicas: Replicas) -> None:
+    use_repository(replicas)
+    await begin(replicas)
+    left = replicas.folder / "space/restored-a"
+    await execute("install", "-d", "-o", "postgres", str(left.parent), str(left), str(left / "PG_15_1"))
+    (replicas.folder / "n2.restored-a.incomplete").write_text(f"\0{left}")
+    await replicas[2].rebuild(at(1))
+    assert not left.exists()
+
+
+async def test_copy_with_its_own_first_repository_does_not_write_to_the_second_one(replicas: Replicas) -> None:
+    second = replicas.folder / "second"
+    use_repository(replicas, f"repo2-path={second}")
+    await begin(replicas)
+    await rehearse(replicas)
+    change(replicas[3], backup_options=[f"repo1-path={replicas.folder}/own", f"repo2-path={second}"])
+    await problem_with(replicas[3], "on n1 writes to repo2")
+    assert not list(second.glob("archive/main/*/00000002*"))

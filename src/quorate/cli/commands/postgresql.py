@@ -78,7 +78,7 @@ def backups(session: Session, group: str) -> None:
 def verify(session: Session, group: str) -> None:
     r"""Prove that the newest backup can be restored.
 
-    The primary's node restores it with all commits into a scratch directory. It starts this copy without network or
+    The primary's node restores it with all commits into a scratch directory. It starts this copy without a TCP port or
     archiving, reads all tables, and deletes it. The property `verify_schedule` does the same on a schedule.
 
     \b
@@ -150,6 +150,8 @@ def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> No
         say(f"The restore ends at the restore point {target.name}.")
     elif target.time_s:
         say(f"The restore ends at {_time_text(target.time_s)}.")
+    elif plan.is_former_database:
+        say(f"The restore ends with the archive of the former database, of PostgreSQL {plan.backups[0].version}.")
     elif archived_s and target.is_newest:
         say(f"The restore has all commits up to {_time_text(archived_s)}. Later ones can be missing.")
     else:

@@ -97,4 +97,6 @@ class DatabaseJob(Value, frozen=True, kw_only=True):
     """The wall time up to which `archive` or `verify` has all commits. For `plan`: when WAL was last archived."""
     reached: int = 0
     """The place in the WAL up to which `archive` has archived. 0 if no primary writes to the repository."""
+    is_former_database: bool = False
+    """For `plan`: the backup is from before a major upgrade, so its archive does not lead to the newest commits."""
     warnings: tuple[str, ...] = ()

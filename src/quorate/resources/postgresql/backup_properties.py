@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
@@ -65,6 +65,12 @@ BACKUP_PROPERTIES: Final = (
 def split_options(entries: Collection[str]) -> list[tuple[str, str]]:
     """Return the name and the value of each option. Some names may occur more than once."""
     return [(name.strip(), value.strip()) for name, _, value in (entry.partition("=") for entry in entries)]
+
+
+def local_repository(options: Mapping[str, str]) -> str:
+    """Return the directory of the first repository, or an empty text if a server has it."""
+    is_local = options.get("repo1-type", "posix") in {"posix", "cifs"} and "repo1-host" not in options
+    return options.get("repo1-path", "/var/lib/pgbackrest") if is_local else ""
 
 
 def archive_settings(backup_options: Collection[str], given: Collection[str], folder: str) -> dict[str, str]:

@@ -191,6 +191,7 @@ class Postgresql(ReplicatedType):
         """Get the differences from the primary, or a full copy, and follow it."""
         self._disk.end_leaving()
         await self.offline()
+        await self._backups.before_rebuild()
         await self._give_up_former_data(primary)
         settings = await self._renew_settings()
         await self._setting.write()

@@ -57,9 +57,22 @@ async def foreign_timeline(repository: Repository, database: Database, log: Prim
         return newest
     if database.data == log.data:
         for timeline in sorted(timelines & {own.timeline, *own.earlier}, reverse=True):
-            if (await repository.history(database, timeline)).begin(timeline) not in {0, own.begin(timeline)}:
+            if not await _has_same_branch(repository, database, own, timeline):
                 return timeline
     return 0
+
+
+async def own_timeline(repository: Repository, database: Database, log: PrimaryLog, after: int) -> int:
+    """Return the highest timeline above `after` that the archive shares with a primary, or 0."""
+    own = log.history
+    for timeline in sorted(await repository.timelines(database) & {own.timeline, *own.earlier}, reverse=True):
+        if timeline > after and await _has_same_branch(repository, database, own, timeline):
+            return timeline
+    return 0
+
+
+async def _has_same_branch(repository: Repository, database: Database, own: History, timeline: int) -> bool:
+    return (await repository.history(database, timeline)).begin(timeline) in {0, own.begin(timeline)}
 
 
 async def add_history_files(repository: Repository, database: Database, log: PrimaryLog, first: int) -> None:

@@ -53,10 +53,11 @@ GROUP BY last_failed_time, last_archived_time"""  # noqa: S608 - all words are o
 
 
 def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:
-    """Return True if no verification has passed since the last scheduled time, and none has just failed."""
+    """Return True if no verification has passed since the last scheduled time, and none was just tried."""
     if not schedule or (due_s := last_time_s(schedule, wall_s)) <= record.verified_s:
         return False
-    return due_s > record.verify_failed_s or wall_s >= record.verify_failed_s + VERIFY_AGAIN_S
+    tried_s = max(record.verify_began_s, record.verify_failed_s)
+    return due_s > tried_s or wall_s >= tried_s + VERIFY_AGAIN_S
 
 
 class Backups:
@@ -215,6 +216,11 @@ class Backups:
         await cancel(*self._jobs.running())
         await self.stop_primary()
 
+    async def before_rebuild(self) -> None:
+        """Delete what an interrupted restore has left. In the folder of a tablespace, it would prevent a new copy."""
+        with contextlib.suppress(ResourceProblem):  # the copy names a folder that is in its way
+            await wait_with_progress(self._context, "deleting unfinished restores", self._restores.tidy())
+
     async def copy(self, ask: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool) -> bool:
         """Fill the empty data folder from a backup, if that is possible. `ask` asks the primary."""
         if (primary := await ask()) is None:
@@ -299,7 +305,12 @@ class Backups:
     async def _plan(self, request: DatabaseJobRequest) -> DatabaseJob:
         choice = await self._restores.plan(await self._known(), request)
         _, archived_s = await self._repository.newest_file(choice.backup.database, choice.history)
-        return DatabaseJob(backups=(choice.backup.shown,), archived_s=archived_s, warnings=choice.warnings)
+        return DatabaseJob(
+            backups=(choice.backup.shown,),
+            archived_s=archived_s,
+            is_former_database=choice.is_former_database,
+            warnings=choice.warnings,
+        )
 
     async def _restore(self, request: DatabaseJobRequest) -> DatabaseJob:
         if request.must_reach is None:
@@ -312,6 +323,8 @@ class Backups:
     async def _verify(self, request: DatabaseJobRequest) -> DatabaseJob:
         """Restore the newest backup up to a new restore point. Later WAL could create a tablespace that is in use."""
         keeper, say, location = self._primary(), partial(self._jobs.note, request.id), self._repository.location
+        if keeper.backups:  # its load may cause a failover, and must not do so again on the next primary
+            await self._record.change(location, verify_began_s=now_s())
         try:
             say("archiving the newest commits")
             await keeper.look(finds_gaps=True)

@@ -117,5 +117,5 @@ def read_catalog(text: str) -> Catalog:
             if one["archive"]["stop"] and "lsn" in one  # not those of a stopped server
         )
     except (ValueError, KeyError, TypeError, IndexError) as problem:
-        raise ResourceFailed(f"pgBackRest has not listed its backups: {' '.join(text.split())[:200]}") from problem
+        raise ResourceFailed(f"pgBackRest has not listed its backups: {' '.join(text.split())}") from problem
     return Catalog(tuple(databases.values()), backups)

@@ -19,6 +19,7 @@ class Choice(LocalValue, kw_only=True):
 
     backup: Backup
     history: History
+    is_former_database: bool
     warnings: tuple[str, ...]
 
 
@@ -44,7 +45,12 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
         if history.contains(backup):
             (detailed,) = (await repository.catalog(backup.shown.name)).backups
             ignored = newest if newest > history.timeline and not target.timeline else 0
-            return Choice(backup=detailed, history=history, warnings=tuple(_warnings(record, writer, ignored)))
+            return Choice(
+                backup=detailed,
+                history=history,
+                is_former_database=database != catalog.databases[-1],
+                warnings=tuple(_warnings(record, writer, ignored)),
+            )
     raise ResourceFailed("no such backup leads to this timeline; list the backups, and name one with its timeline")
 
 

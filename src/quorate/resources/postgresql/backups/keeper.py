@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
-from typing import Final
+from typing import Final, NoReturn
 
 from quorate.model.base import encode, replace
 from quorate.resources.job_schedule import last_time_s, schedule_problem
@@ -15,6 +15,7 @@ from quorate.resources.postgresql.backups.archive import (
     add_history_files,
     fill_gaps,
     foreign_timeline,
+    own_timeline,
     read_log,
 )
 from quorate.resources.postgresql.backups.catalog import Backup, Catalog, begin_of
@@ -140,25 +141,55 @@ class Keeper:
             log = read_log(await self._ask(PRIMARY_LOG))
             allowed = access(record, writer, catalog, log.data, origin)
             if takes and allowed != "write":
-                await self._require_continuation(catalog, writer, log, origin)
+                await self._require_continuation(repository, catalog, writer, log, origin)
                 self._context.log("an administrator has made this resource the repository's writer", level="warning")
                 allowed, record = "write", replace(record, backup="")
             if allowed == "write":
+                await self._require_further(record, log, origin, takes=takes)
                 catalog, writer = await self._claim(record, catalog, writer, log, origin)
                 await self._count_backups(record, catalog, writer, log)
                 if finds_gaps or not self._is_whole or running_time_s() >= self._gaps_due_s:
                     await self._complete_archive(catalog, log)
             elif allowed == "read":
+                if writer is None and catalog.databases and catalog.databases[-1].data == log.data:
+                    # With version 1.0.0, this resource may have written. Its restores must follow that timeline.
+                    written = await own_timeline(repository, catalog.databases[-1], log, origin.used_timeline)
+                    await self._note(only_reads=True, timeline=max(written, record.timeline))
                 await self._only_read(name_of(writer) if is_own_database(catalog, log.data, origin) else "")
+            elif writer is not None and not writer.id:
+                await self._keep_wal(f"{WRITER_FILE} in the repository is damaged, so WAL fills the disk; run {TAKE}")
             else:
-                self.writes, self._is_whole = False, False
-                await repository.let_archiver("wait")
-                raise ResourceFailed(
+                await self._keep_wal(
                     "the repository is not the one with the earlier backups, so WAL fills the disk; mount the same "
                     f"share on all nodes, or begin a new repository with {TAKE}"
                 )
             self._look_due_s = running_time_s() + WRITER_CHECK_S
             return catalog
+
+    async def _keep_wal(self, why: str) -> NoReturn:
+        self.writes, self._is_whole = False, False
+        await self._repository.let_archiver("wait")
+        raise ResourceFailed(why)
+
+    async def _require_further(self, record: BackupRecord, log: PrimaryLog, origin: Origin, *, takes: bool) -> None:
+        """Refuse if a further repository has another writer, because pgBackRest archives into all of them."""
+        for further in self._repository.further():
+            try:
+                catalog = await further.catalog()
+                writer = await further.writer(catalog)
+            except ResourceFailed:
+                if self.writes:  # the archiver reports the outage
+                    continue
+                raise
+            if access(BackupRecord(writer=record.writer), writer, catalog, log.data, origin) == "write":
+                continue
+            if not takes:
+                await self._keep_wal(
+                    f"{name_of(writer)} writes to repo{further.number}, so WAL fills the disk; if this database "
+                    f"replaces it, run {TAKE}; else remove repo{further.number} from backup_options"
+                )
+            await self._require_continuation(further, catalog, writer, log, origin)
+            self.writes = False  # so the writer is recorded again
 
     async def _only_read(self, writer: str) -> None:
         """`writer` is empty if the repository has another database."""
@@ -169,7 +200,7 @@ class Keeper:
         await self._note(only_reads=True)
 
     async def _require_continuation(
-        self, catalog: Catalog, writer: Writer | None, log: PrimaryLog, origin: Origin
+        self, repository: Repository, catalog: Catalog, writer: Writer | None, log: PrimaryLog, origin: Origin
     ) -> None:
         """Refuse a repository in which the WAL of this primary could get the same names as that of another one."""
         if not is_own_database(catalog, log.data, origin):
@@ -182,7 +213,7 @@ class Keeper:
         has_moved = writer is not None and writer.timeline > (
             timeline if writer.origin == origin else origin.used_timeline
         )
-        if is_ahead or has_moved or await foreign_timeline(self._repository, database, log):
+        if is_ahead or has_moved or await foreign_timeline(repository, database, log):
             raise ResourceFailed(
                 f"{name_of(writer)} has archived a timeline that this database would use, too; restore again and "
                 "then take the repository, or keep these data and set another stanza in backup_options"

@@ -9,7 +9,7 @@ from typing import Final
 
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
 from quorate.resources.job_schedule import schedule_problem
-from quorate.resources.postgresql.backup_properties import PROGRAM_PATH, split_options
+from quorate.resources.postgresql.backup_properties import PROGRAM_PATH, local_repository, split_options
 from quorate.resources.postgresql.manifest import Settings
 
 TRY: Final = f"""PATH=$1:{PROGRAM_PATH} folder=$2
@@ -41,9 +41,8 @@ async def check_options(
     """Return a failed check for each fault in `backup_options`. `run` takes the words and variables of a program."""
     if not (options := split_options(settings.backup_options)):
         return ()
-    given, lines = dict(options), "".join(f"{name}={value}\n" for name, value in options if name != "stanza")
-    is_local = given.get("repo1-type", "posix") in {"posix", "cifs"} and "repo1-host" not in given
-    folder = given.get("repo1-path", "/var/lib/pgbackrest") if is_local else ""
+    lines = "".join(f"{name}={value}\n" for name, value in options if name != "stanza")
+    folder = local_repository(dict(options))
     _, output = await run("/bin/sh", "-c", TRY, "sh", str(programs), folder, BACKUP_OPTIONS=f"[global]\n{lines}")
     faults = re.findall(r"(?:ERROR: (?:\[\d+\]: )?|WARN: configuration file contains )(.*)", output)
     return tuple(_failed("backup_options", f"backup_options: {fault}") for fault in dict.fromkeys(faults))

@@ -24,6 +24,7 @@ class BackupRecord(Value, frozen=True, kw_only=True):
     backup: str = ""
     backup_s: float = 0.0
     verified_s: float = 0.0
+    verify_began_s: float = 0.0
     verify_failed_s: float = 0.0
     loss: str = ""
     """What the repository has lost since the last scheduled or manual backup."""

@@ -129,7 +129,7 @@ class Recovery:
             said = await self._run(history.timeline, stop)
         if _REACHED not in said:
             reasons = re.findall(r"(?:FATAL|PANIC|ERROR): +(.*)", said)
-            raise ResourceFailed(f"the archive cannot be applied: {'; '.join(reasons) or said.strip()[-300:]}")
+            raise ResourceFailed(f"the archive cannot be applied: {'; '.join(reasons) or said.strip()}")
         timeline, end, file_bytes = await self._end()
         if newest:  # an ancestor can go on after the branch
             branch = history.earlier.get(int(newest[:8], 16), 1 << 64)
@@ -145,7 +145,7 @@ class Recovery:
         return Recovered(timeline=timeline, end=end, last_commit_s=last_s, next_commit_s=next_s)
 
     async def read_all(self) -> None:
-        """Start the restored data without network and archiving, and check them. Nobody may use them afterwards."""
+        """Start the restored data without a TCP port or archiving, and check them. Nobody may use them afterwards."""
         words = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
         end = await self._repository.shell(READ_ALL, *words, limit_ms=LONG_LIMIT_MS)
         if end.exit_code != 0:

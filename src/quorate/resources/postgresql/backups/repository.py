@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import base64
+import copy
 import hashlib
 import re
 import shlex
 import zlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Final, Literal
 
 from quorate.model.base import Damaged, decode
-from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT, PROGRAM_PATH, split_options
+from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT, PROGRAM_PATH, local_repository, split_options
 from quorate.resources.postgresql.backups.catalog import Catalog, Database, History, read_catalog, read_history
 from quorate.resources.postgresql.backups.writer import WRITER_FILE, Writer
 from quorate.resources.postgresql.configuration import SOCKET_FOLDER
@@ -28,6 +29,8 @@ MOST_BYTES: Final = 32 << 20
 CONFIGURATION: Final = "pgbackrest.conf"
 ARCHIVER_CONFIGURATION: Final = "pgbackrest-archive.conf"
 """The configuration for the archiver. It names a repository only after the primary has proved that it is the writer."""
+_OVERFLOW: Final = "pgbackrest-overflow.conf"
+"""Lets pgBackRest apply `archive-push-queue-max` while the archiver waits. It names no usable repository."""
 _DISCARD: Final = "# discard"
 _LOCATION: Final = re.compile(r"repo1?-(type|path|(sftp-)?host|\w+-(account|bucket|container|endpoint))")
 STARTER: Final = "pgbackrest"
@@ -40,6 +43,10 @@ _DEFAULTS: Final = {"log-level-console": "warn", "log-level-stderr": "off", "log
 ARCHIVE: Final = f"""backrest() {{ /bin/sh "${{0%/*}}/{STARTER}" "$@"; }}
 export QUORATE_PGBACKREST="${{0%/*}}/{ARCHIVER_CONFIGURATION}"; tries=100
 until read -r first <"$QUORATE_PGBACKREST"; do
+    if [ $tries = 100 ] && [ -s "${{0%/*}}/{_OVERFLOW}" ]; then
+        said=$(QUORATE_PGBACKREST="${{0%/*}}/{_OVERFLOW}"; backrest archive-push "$1" 2>&1) &&
+            {{ echo "$said" >&2; exit 0; }}
+    fi
     [ $((tries -= 1)) != 0 ] || {{ echo 'the repository is not ready; see quorate status' >&2; exit 1; }}
     sleep 0.1
 done
@@ -71,6 +78,8 @@ class Repository:
 
     def __init__(self, context: Context, folders: Folders, settings: Settings) -> None:
         self.settings = settings
+        self.number = 1
+        """Which of pgBackRest's repositories is read."""
         self._context, self._folders, self._write = context, folders, folders.for_tasks().write
         self._written: dict[str, str] = {}
         self._archiver: str | None = None
@@ -94,6 +103,20 @@ class Repository:
     @property
     def _stanza(self) -> str:
         return self.options.get("stanza", "main")
+
+    def further(self) -> Iterator[Repository]:
+        """Yield the repositories after the first one, only for reading."""
+        numbers = {int(found[1]) for name in self.options if (found := re.match(r"repo(\d+)-", name))}
+        for number in sorted(numbers - {1}):
+            other = copy.copy(self)
+            other.number = number
+            yield other
+
+    async def is_read_only(self) -> bool:
+        """Return True if the archive is a directory to which the user of the server cannot write."""
+        if not (folder := local_repository(self.options)):
+            return False
+        return (await self.shell('[ -e "$1" ] && [ ! -w "$1" ]', f"{folder}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
         """Write the files for pgBackRest. `before_change` must end all work with the previous files."""
@@ -120,9 +143,9 @@ class Repository:
         given = split_options([*settings.backup_options, *map(str, secrets if isinstance(secrets, list) else ())])
         stanza = dict(split_options(settings.backup_options)).get("stanza", "main")
         options = [*((name, _DEFAULTS[name]) for name in _DEFAULTS if name not in dict(given)), *given]
-        lines = (
-            "[global]",
-            *(f"{name}={value}" for name, value in options if name != "stanza"),
+        lines = [f"{name}={value}" for name, value in options if name != "stanza"]
+        limit = [line for line in lines if line.startswith("archive-push-queue-max=")]
+        own = (
             f"lock-path={run}/{SOCKET_FOLDER}/locks",
             f"[{stanza}]",
             f"pg1-path={settings.data_folder}",
@@ -133,7 +156,12 @@ class Repository:
         variables = (f"PATH={programs}:{PROGRAM_PATH}", f"PGOPTIONS={SESSION_OPTIONS}")
         words = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
         starter = f'exec {words} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIGURATION}}}" "$@"\n'
-        return {CONFIGURATION: "\n".join((*lines, "")), STARTER: starter, ARCHIVE_SCRIPT: ARCHIVE}
+        return {
+            CONFIGURATION: "\n".join(("[global]", *lines, *own, "")),
+            _OVERFLOW: "\n".join(("[global]", "repo1-path=/dev/null", *limit, *own, "")) if limit else "",
+            STARTER: starter,
+            ARCHIVE_SCRIPT: ARCHIVE,
+        }
 
     async def run(self, *words: str, limit_ms: int = SHORT_LIMIT_MS) -> str:
         """Run a command of pgBackRest, and return its output."""
@@ -161,9 +189,11 @@ class Repository:
             raise ResourceFailed(str(problem)) from problem
 
     async def catalog(self, backup: str = "") -> Catalog:
-        """Return what the first repository contains. With the name of a backup, return only it, with all details."""
+        """Return what the repository contains. With the name of a backup, return only it, with all details."""
         only = (f"--set={backup}",) if backup else ()
-        return read_catalog(await self.run("--repo=1", "--output=json", "--log-level-console=error", *only, "info"))
+        return read_catalog(
+            await self.run(f"--repo={self.number}", "--output=json", "--log-level-console=error", *only, "info")
+        )
 
     async def archived(self, database: Database, folder: str = "") -> list[str]:
         """Return the names in the archive of a database, or in one of its folders, without unfinished files."""
@@ -210,4 +240,4 @@ class Repository:
 
     async def _read(self, command: str, database: Database, name: str, *options: str) -> str:
         path = f"archive/{self._stanza}/{database.archive}/{name}".rstrip("/")
-        return await self.run("--repo=1", "--log-level-console=error", *options, command, path)
+        return await self.run(f"--repo={self.number}", "--log-level-console=error", *options, command, path)

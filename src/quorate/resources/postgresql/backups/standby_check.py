@@ -36,6 +36,11 @@ class StandbyCheck:
         try:
             catalog = await self._repository.catalog()
             writer = await self._repository.writer(catalog)
+            if await self._repository.is_read_only():
+                return (
+                    f"the user {self._repository.settings.user} cannot write to the repository, so backups would stop "
+                    "after a failover; check the mount options and the permissions"
+                )
         except ResourceProblem as problem:
             return f"the repository cannot be read: {problem}"
         if writer is not None and writer.id == record.writer and not lacks_backup(record, catalog):

@@ -43,8 +43,11 @@ def access(
     record: BackupRecord, writer: Writer | None, catalog: Catalog, data: str, origin: Origin
 ) -> Literal["write", "read", "missing"]:
     """Return what a primary may do with a repository. *missing*: it is not the one that the cluster remembers."""
-    if not is_own_database(catalog, data, origin):
-        return "read"
+    known = {one.data for one in catalog.databases}
+    if not is_own_database(catalog, data, origin) or (writer is not None and not writer.id):
+        # A reader discards its WAL. So only a hand-over of this database turns the writer into a reader.
+        is_taken = data in known and writer is not None and writer.id not in {"", record.writer}
+        return "missing" if record.timeline and not record.only_reads and not is_taken else "read"
     if writer is not None:
         return "write" if writer.id == record.writer else "read"
     if record.only_reads:
@@ -52,8 +55,7 @@ def access(
     if record.timeline:
         return "write" if any(one.shown.name == record.backup for one in catalog.backups) else "missing"
     # Version 1.0.0 recorded no writer. A resource that began with other data has got these from the repository.
-    known = {one.data for one in catalog.databases}
-    began_here = not origin.number or (bool(origin.given_up) and known.issuperset(origin.given_up))
+    began_here = origin == Origin() or (bool(origin.given_up) and known.issuperset(origin.given_up))
     return "write" if began_here or not catalog.backups else "read"
 
 
