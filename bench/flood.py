@@ -3,13 +3,15 @@
     sudo .venv/bin/python bench/flood.py [--runs 3] [--groups 100] [--profile default|fast]
 
 The owner of a web server loses power, and a client measures the outage. The other groups only make the requests costly.
-The viewer floods both surviving nodes over TLS. Runs with and without the flood take turns.
+Two viewers flood both surviving nodes over TLS. The requests of one mostly wait for workers. So the other asks only
+for what the service computes itself. Runs with and without the flood take turns.
 """
 
 from __future__ import annotations
 
 import argparse
 import contextlib
+import itertools
 import json
 import subprocess
 import sys
@@ -71,13 +73,17 @@ def requests() -> Sequence[tuple[str, object]]:
     ]
 
 
+FLOODS = {"vera": requests(), "victor": 4 * [("cluster", None), ("properties", None)]}
+
+
 @contextlib.contextmanager
 def flood(lab: Lab) -> Iterator[None]:
     """Flood node1 and node3 during this block. Each gets its requests from the other machine."""
     with contextlib.ExitStack() as stack:
         log = stack.enter_context((lab.folder / "viewer.log").open("ab"))
-        for source, target in ((lab.machine(1), lab.machine(3)), (lab.machine(3), lab.machine(1))):
-            words = (sys.executable, "-c", VIEWER, str(lab.folder / "viewer"), target.networks[0].address(target.host))
+        pairs = itertools.permutations((lab.machine(1), lab.machine(3)))
+        for (source, target), viewer in itertools.product(pairs, FLOODS):
+            words = (sys.executable, "-c", VIEWER, str(lab.folder / viewer), target.networks[0].address(target.host))
             stack.enter_context(subprocess.Popen(lab.backend.command(source, words), stdin=subprocess.PIPE, stdout=log))
         yield
 
@@ -105,8 +111,9 @@ def measure(scenario: Scenario, groups: int, runs: int, profile: str) -> None:
     scenario.allow_repeated_failures()
     scenario.make_group(failback=False)
     many_groups.create(scenario, groups)
-    scenario.cli(1, "user", "certificate", "vera", "--role", "viewer", "--folder", str(folder / "viewer"))
-    (folder / "viewer/requests.json").write_text(json.dumps(requests()))
+    for viewer, sent in FLOODS.items():
+        scenario.cli(1, "user", "certificate", viewer, "--role", "viewer", "--folder", str(folder / viewer))
+        (folder / viewer / "requests.json").write_text(json.dumps(sent))
     logs = NodeLogs(folder)
     with probing(scenario.lab, TARGET, scenario.record_path):
         times_ms = [take_over(scenario, is_flooded=flooded) for flooded in (False, True) * runs]

@@ -13,19 +13,20 @@ from pathlib import Path
 
 import pytest
 from in_every_process.loop_watch import slowdown
+from in_memory.node_in_memory import issue_client_certificate
 from servers.rest_server import LIMIT_S, SITE, Rest, codes, rest_server
 from starlette.routing import Route
 
 from quorate.api import caller_limits, routes
 from quorate.api.app import build_app
-from quorate.api.caller_limits import THREADS_OF_ROLE
+from quorate.api.caller_limits import THREADS_PER_CALLER
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
 from quorate.control.execution.access import Caller, Role
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources.ocf import metadata
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.threads import in_thread
+from quorate.runtime.threads import charged, in_thread
 
 LONGEST_STEP_S = 0.06
 METADATA = '<resource-agent name="app"><parameters/><actions/></resource-agent>'
@@ -90,12 +91,14 @@ async def test_work_of_a_viewer_takes_few_threads_and_ends_when_the_viewer_leave
     await use_agent_and_restart(rest, agent)
     hang = agent.with_name("hang")
     hang.touch()
-    async with rest.remote("viewer") as viewer, rest.remote("operator") as operator:
+    await issue_client_certificate(rest.world, rest.root / "bob", "bob", "viewer")
+    async with rest.remote("viewer") as viewer, rest.remote("operator") as operator, rest.remote("bob") as bob:
         asking = [asyncio.create_task(viewer.get("/v1/properties", timeout=None)) for _ in range(12)]
-        await until(lambda: len(hang.read_text().split()) >= THREADS_OF_ROLE[Role.VIEWER])
+        await until(lambda: len(hang.read_text().split()) >= THREADS_PER_CALLER)
         assert (await operator.get("/v1/cluster")).is_success
+        assert (await bob.get("/v1/cluster")).is_success, "another viewer still gets a thread"
         programs = [Path("/proc", pid) for pid in hang.read_text().split()]
-        assert len(programs) == THREADS_OF_ROLE[Role.VIEWER]
+        assert len(programs) == THREADS_PER_CALLER
         for request in asking:
             request.cancel()
         await asyncio.wait(asking)
@@ -141,8 +144,7 @@ async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_bu
 ) -> None:
     """The list of properties took 110 ms of processor time, and a flood of it cost a node its lease."""
     steps_s: list[float] = []
-    charged = caller_limits._charged
-    monkeypatch.setattr(caller_limits, "_charged", lambda work, _: charged(work, steps_s.append))
+    monkeypatch.setattr(caller_limits, "charged", lambda work, _: charged(work, steps_s.append))
     async with rest.local() as root:
         for first in range(0, 400, 50):
             changes: list[object] = []
@@ -187,20 +189,23 @@ async def test_viewer_who_has_used_up_the_share_of_the_event_loop_waits_and_othe
         await asyncio.wait([waiting])
 
 
-async def test_node_works_on_few_requests_of_a_viewer_at_a_time() -> None:
+@pytest.mark.parametrize(
+    ("role", "only_reads", "most"), [(Role.VIEWER, False, 4), (Role.OPERATOR, True, 4), (Role.OPERATOR, False, 10)]
+)
+async def test_node_works_on_few_queries_of_a_caller_at_a_time(role: Role, only_reads: bool, most: int) -> None:
     release, started = asyncio.Event(), list[int]()
 
     async def work() -> None:
         started.append(1)
         await release.wait()
 
-    with caller_limits.CallerLimits().admitted(Caller("vera", Role.VIEWER)) as share:
+    with caller_limits.CallerLimits().admitted(Caller("vera", role)) as share:
         async with asyncio.TaskGroup() as requests:
             for _ in range(10):
-                requests.create_task(share.run(work))
+                requests.create_task(share.run(work, only_reads=only_reads))
             for _ in range(100):
                 await asyncio.sleep(0)
-            assert len(started) == caller_limits.MAX_RUNNING_REQUESTS
+            assert len(started) == most
             release.set()
     assert len(started) == 10
 

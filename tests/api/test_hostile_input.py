@@ -5,9 +5,11 @@ The tests count the CPU time of the service, in the event loop and in threads. A
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import itertools
 import json
+import time
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 from typing import Any
@@ -18,18 +20,25 @@ import msgspec.inspect
 import pytest
 from hostile_texts import hostile_texts
 from in_every_process.loop_watch import slowdown
+from in_memory.console_browser import Browser, browser
 from in_soak import SEED
 from servers.rest_server import SITE, Rest, codes, rest_server
+from starlette.routing import Route as ServedRoute
 from twins.worker_memory import MemoryWorker
 
-from quorate.api import caller_limits
+from quorate.api import caller_limits, forwarding, routes
+from quorate.api.app import build_app
 from quorate.api.call import CHANGE_PARAMETERS, ONE_CHANGE
 from quorate.api.inputs import MAX_BODY_VALUES
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES, Route
 from quorate.control.execution.access import Role
+from quorate.control.queries.properties import numerous_properties
+from quorate.runtime.threads import in_thread
+from quorate.schema.users import SignInRequest
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.timeout(900)]  # an administrator sends hundreds of large bodies
 
+__all__ = ["browser"]
 LONGEST_STEP_S = 0.4
 """The sentinel kills a service that makes no progress for about a second."""
 MOST_VALUES = MAX_BODY_VALUES - 20
@@ -51,7 +60,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
 
 
 @pytest.fixture
-def steps_s(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[float]]:
+def steps_s(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[float]]:
     """The CPU time of each step of the event loop, and of each thread, that requests have caused."""
     found = list[float]()
     monkeypatch.setattr(caller_limits._Share, "charge", lambda _, used_s: found.append(used_s))
@@ -142,12 +151,63 @@ async def test_no_route_computes_for_long_in_the_service(rest: Rest, steps_s: li
             # The preview of an administrator runs the same command as the change, and leaves the cluster as it is.
             preview = {"preview": "true"} if "preview" in route.query and own is not Role.OPERATOR else {}
             for method, path, query, body in requests(route, size, (SEED + number) % 1000):
-                steps_s[:] = [0.0]
+                steps_s.clear()
                 response = await http.request(method, path, params=preview | query, json=body)
+                assert sum(steps_s) > 0, f"the time of {route.path} was not counted"
                 if response.status_code == 500 or max(steps_s) > LONGEST_STEP_S * slowdown():
                     sent = f"{method} {route.path} {query!s:.40} {body!s:.160}"
                     slow.append(f"{max(steps_s):.2f} s, status {response.status_code}: {sent}")
     assert not slow, "\n".join(slow)
+
+
+async def send_cheaply(http: httpx2.AsyncClient, steps_s: list[float], method: str, path: str, **parts: Any) -> int:
+    """Return the status. All time of the event loop counts, because headers and streams are outside the steps."""
+    steps_s.clear()
+    began_s = time.thread_time()
+    response = await http.request(method, path, **parts)
+    assert max([time.thread_time() - began_s, *steps_s]) < LONGEST_STEP_S * slowdown(), f"{path} {parts!s:.80}"
+    assert response.status_code != 500, f"{path} {parts!s:.80}"
+    return response.status_code
+
+
+async def test_headers_and_routes_outside_the_table_cost_little(tmp_path: Path, steps_s: list[float]) -> None:
+    paths = (routes.EVENTS_PATH, routes.METRICS_PATH, routes.OPENAPI_PATH)
+    forwarded = (forwarding.ON_BEHALF_OF, forwarding.WITH_ROLE, forwarding.WITH_CREDENTIAL)
+    async with rest_server(tmp_path) as rest, rest.remote("viewer") as http:
+        served = build_app(rest.world, forwarding.Forwarder(None, rest.world.paths)).routes
+        others = {one.path for one in served if isinstance(one, ServedRoute)} - {route.path for route in ROUTES}
+        assert others == {*paths, routes.SIGN_IN_PATH}, "a new route needs hostile input, too"
+        texts = (*hostile_texts(5000)[SEED % 8 :: 8], "1" * 5000, "text/plain; width=" + "1" * 5000)
+        for path in paths:
+            await send_cheaply(http, steps_s, "GET", path, params={texts[0]: "x"}, content=bytes(60_000))
+        for text in texts:
+            for name in routes.EVENT_PARAMETERS:
+                await send_cheaply(http, steps_s, "GET", routes.EVENTS_PATH, params={"idle_s": "0", name: text})
+            for name in ("accept", "authorization", "host", "origin", "sec-fetch-site", "last-event-id", *forwarded):
+                path = f"{routes.EVENTS_PATH}?idle_s=0" if name == "last-event-id" else "/v1/cluster"
+                await send_cheaply(http, steps_s, "GET", path, headers={name.encode(): text.encode()})
+        with contextlib.suppress(httpx2.TransportError):  # the server can close the connection before it has read all
+            assert (await http.get("/v1/me", headers={"accept": "a," * 500_000})).status_code == 400
+
+
+async def test_signing_in_and_out_costs_little(browser: Browser, tmp_path: Path, steps_s: list[float]) -> None:
+    transport = httpx2.AsyncHTTPTransport(uds=str(tmp_path / "console.sock"))
+    texts = itertools.islice(itertools.cycle(hostile_texts(30_000)), SEED % 1000, None)
+    async with httpx2.AsyncClient(transport=transport, base_url="http://service", timeout=60) as http:
+        for number, body in enumerate(hostile(msgspec.inspect.type_info(SignInRequest), texts, 30_000)):
+            fresh = {"source": f"192.0.2.{number}"}  # an address with wrong passwords is refused early
+            assert await send_cheaply(http, steps_s, "POST", routes.SIGN_IN_PATH, json=fresh | body) == 403
+        session = {"authorization": f"Bearer {'a.' * 5000}"}
+        assert await send_cheaply(http, steps_s, "DELETE", routes.SIGN_IN_PATH, headers=session) == 403
+    assert not browser.world.view.sessions
+
+
+async def test_properties_of_one_object_do_not_compute_the_others(rest: Rest) -> None:
+    found = await in_thread(numerous_properties, rest.world, "", NAMES[1].upper())
+    assert [one.name for one in found["group"]] == [NAMES[1]]
+    assert len(found["resource"]) <= 1
+    async with rest.remote("viewer") as http:
+        assert NAMES[1] in (await http.get("/v1/properties", params={"kind": "group", "object": MISSPELT[1]})).text
 
 
 async def test_colons_in_a_device_and_many_misspelt_names_cost_little(rest: Rest, steps_s: list[float]) -> None:
@@ -190,13 +250,16 @@ async def test_costly_requests_go_to_a_worker_that_no_lower_role_uses(tmp_path: 
 
     async with rest_server(tmp_path) as rest, rest.local() as root, rest.remote("viewer") as viewer:
         twins.update((name, one) for name, one in rest.world.workers.items() if isinstance(one, MemoryWorker))
-        assert await workers_of(root, "configuration/apply", {"text": "groups: {web: }"}) == {"administrator"}
+        assert await workers_of(root, "configuration/apply", {"text": "groups: {web: }"}) == {"plans"}
         assert not await workers_of(root, "resources", SITE)
         assert await workers_of(root, "resources/s/log") == {"logs"}
-        for role, http in (("viewer", viewer), ("administrator", root)):
+        for http, role, files, forecast in (
+            (viewer, "viewer", "viewer", "viewer-forecast"),
+            (root, "administrator", "plans", "forecast"),
+        ):
             assert await workers_of(http, "groups/web/start?preview=true", {}) == {role}
-            assert await workers_of(http, "configuration/compare", {"text": "groups:"}) == {role}
+            assert await workers_of(http, "configuration/compare", {"text": "groups:"}) == {files}
             for path in ("configuration", "what-if/node-loss/node1", "history?text=web", "history/diff?since=1"):
                 assert await workers_of(http, path) == {role}
-            assert await workers_of(http, "forecast") == {"forecast"}
+            assert await workers_of(http, "forecast") == {forecast}
             assert not await workers_of(http, "cluster"), "the status must not wait for a worker"

@@ -6,6 +6,7 @@ import asyncio
 import os
 import re
 import signal
+import time
 from collections.abc import AsyncIterator, Callable
 from functools import partial
 from operator import methodcaller
@@ -20,6 +21,7 @@ from quorate.adapters.worker.process import GRACE_S, IDLE_S, Limits, WorkerProce
 from quorate.control.execution.access import UNKNOWN_CALLER, Role, require_role
 from quorate.model.problems import Refused
 from quorate.ports.worker import Worker, by_reference
+from quorate.runtime.threads import cpu_account
 
 LIMITS = Limits(time_s=1000, memory_mib=200, nice=1)
 ENDLESS = partial(re.compile("(a+)+b").match, "a" * 100)
@@ -67,6 +69,28 @@ async def test_job_gets_copies_and_references_and_passes_errors_on(process: Work
     with pytest.raises(Refused) as refused:
         await worker.run(require_role, UNKNOWN_CALLER, Role.VIEWER)
     assert refused.value.problems[0].code == "certificate_unknown"
+
+
+async def test_callback_counts_for_the_caller_and_ends_with_the_job() -> None:
+    began, ended, steps_s = asyncio.Event(), asyncio.Event(), list[float]()
+
+    async def read() -> None:
+        until_s = time.thread_time() + 0.02
+        while time.thread_time() < until_s:
+            pass
+        began.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            ended.set()
+
+    former = cpu_account.set(steps_s.append)
+    job = asyncio.create_task(MemoryWorker().run(methodcaller("__call__"), by_reference(read)))
+    cpu_account.reset(former)
+    await began.wait()
+    assert sum(steps_s) >= 0.02
+    job.cancel()
+    await until(lambda: ended.is_set() and job.done())
 
 
 async def test_worker_has_low_priority_is_reused_and_exits_when_idle(process: WorkerProcess) -> None:

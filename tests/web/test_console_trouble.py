@@ -13,6 +13,8 @@ import pytest
 from in_memory.bad_states import BAD_STATES, LOG
 from in_memory.commands_run import make_resource
 from in_memory.console_browser import OWN, PASSWORD, Browser, browser
+from loop_clock import leap
+from twins.worker_memory import MemoryWorker
 
 from quorate.model import keys
 from quorate.model.common_properties import CLASSES
@@ -160,6 +162,27 @@ async def test_pages_do_not_wait_for_the_first_forecast(admin: Browser) -> None:
     assert "Not known yet." in page
     assert "already down" not in page
     assert "Not known yet." not in await read(admin, "/")
+
+
+async def test_forecast_that_cannot_be_renewed_is_not_shown(admin: Browser) -> None:
+    worker = admin.world.workers["forecast"] = MemoryWorker()
+    for number, fails in enumerate((False, True, False)):
+        worker.fails = fails
+        await make_resource(admin.world, f"new{number}")
+        async with asyncio.timeout(10):
+            while ("Not known yet." in await read(admin, "/")) != fails:
+                pass
+
+
+async def test_search_in_changes_waits_for_its_worker_and_shows_a_failure(admin: Browser) -> None:
+    worker = admin.world.workers["administrator"] = MemoryWorker()
+    async with worker.busy():
+        page = asyncio.create_task(read(admin, "/changes?text=web"))
+        await worker.asked.wait()
+        leap(2.1)
+    assert "No change fits" not in await page
+    worker.fails = True
+    assert "worker process of this node ended" in (await admin.http.get("/changes?text=web")).text
 
 
 async def test_groups_are_at_risk_if_the_next_loss_costs_the_majority(admin: Browser) -> None:

@@ -25,6 +25,7 @@ from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds, s
 from quorate.api.metrics import CONTENT_TYPE, write_metrics
 from quorate.api.query_parameters import check_query
 from quorate.api.routes import (
+    COMPARE_PATH,
     EVENT_PARAMETERS,
     EVENTS_PATH,
     FORECAST_PATH,
@@ -55,6 +56,7 @@ from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.messages.catalogue import http_status
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.ports.worker import Worker
 from quorate.runtime.routes import Route as StarletteRoute
 from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
@@ -67,6 +69,9 @@ log = logging.getLogger("quorate.api")
 
 ASK_LIMIT_S: Final = 2.0
 """The longest wait for one node's part of an answer, in seconds."""
+
+IF_PREVIEW_LIMIT_S: Final = 15.0
+"""The longest wait of a change for a worker. Clients give up after 20 s, and do not expect the change later."""
 
 MAX_SIMULTANEOUS_JOINS: Final = 4
 REFUSED_JOIN_PAUSE_S: Final = 0.1
@@ -186,12 +191,20 @@ async def _respond_in_worker(
 ) -> Response:
     """Let a worker answer the request. The service neither parses the body nor encodes the response."""
     caller = caller_of(request)
-    worker = context.workers["forecast"] if route.path == FORECAST_PATH else worker_of(caller, context)
     raw = RawRequest(ROUTES.index(route), caller, request.path_params, dict(request.query_params), data, text_width)
-    content = await worker.run(respond, worker_context(context), raw)
+    content = await _worker_for(route, caller, context).run(respond, worker_context(context), raw)
     context.note("trace", "request", method=request.method, path=request.scope["path"], author=caller.name)
     response = _json_response(content, 200) if text_width is None else PlainTextResponse(content, headers=_NOT_STORED)
     return _mark_outdated(context, response)
+
+
+def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
+    """Keep slow jobs away from the previews, for which a change can wait."""
+    if route.path == FORECAST_PATH:
+        return context.workers["forecast" if caller.role > Role.VIEWER else "viewer-forecast"]
+    if route.path == COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
+        return context.workers["plans"]
+    return worker_of(caller, context)
 
 
 def _mark_outdated(context: EventContext, response: Response) -> Response:
@@ -225,7 +238,11 @@ async def _demand_preview(route: Route, call: Call[Any], request: Request) -> No
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except PreviewOnly as previewed:
-        now = (await _preview_answer(call, route, previewed)).preview
+        try:
+            async with asyncio.timeout(IF_PREVIEW_LIMIT_S):
+                now = (await _preview_answer(call, route, previewed)).preview
+        except TimeoutError:
+            raise Refused([error("preview_late", where="if_preview", seconds=f"{IF_PREVIEW_LIMIT_S:g}")]) from None
         if now is not None and now.digest == request.query_params["if_preview"]:
             return
     raise Refused([error("preview_outdated", where="if_preview")])
@@ -391,9 +408,9 @@ class _Guarded:
             if pattern == SIGN_IN_LINK_PATH:
                 sign_ins.count_link(caller_of(request))
             request.state.departure = departure = Departure(request.scope["state"].get("closed") or asyncio.Event())
-            if request.method == "GET":
+            if only_reads := request.method in {"GET", "HEAD"}:
                 departure.allow()
-            return await departure.or_result_of(share.run(lambda: self._checked(request)))
+            return await departure.or_result_of(share.run(lambda: self._checked(request), only_reads=only_reads))
         except Refused as refused:
             traceback.clear_frames(refused.__traceback__)  # they would keep the whole input until a collection
             status = http_status(problem.code for problem in refused.problems)

@@ -8,11 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
-import types
-from collections.abc import Callable, Coroutine, Generator, Iterator
-from functools import partial
-from typing import Any, Final, TypeVar, cast
+from collections.abc import Callable, Coroutine, Iterator
+from typing import Any, Final, TypeVar
 
 from starlette.requests import ClientDisconnect
 
@@ -20,16 +17,21 @@ from quorate.control.execution.access import Caller, Role
 from quorate.model.problems import Refused, error
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import first_of
-from quorate.runtime.threads import Pool, belonging_to, cpu_account
+from quorate.runtime.threads import Pool, belonging_to, charged, cpu_account
 
 T = TypeVar("T")
 
-THREADS_OF_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 2, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
+THREADS_OF_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
 """For all callers of a role together. Callers without a role are machines that join, and people who sign in."""
+THREADS_PER_CALLER: Final = 2
+"""For a viewer or an operator. One thread remains for the others of that role."""
 MAX_OPEN_REQUESTS: Final = 48
 """How many requests a viewer or an operator can have open on one node, including streams of events."""
 MAX_RUNNING_REQUESTS: Final = 4
-"""On how many requests of a viewer a node works at a time. Each of them can need many megabytes."""
+"""On how many requests of a viewer, or queries of an operator, a node works at a time.
+
+Each of them can need many megabytes. Also, the share delays only requests that have not begun.
+"""
 LOOP_SHARE: Final = 0.2
 """The part of the interpreter's time that a viewer or an operator can use for long, in the event loop or in threads."""
 BURST_S: Final = 1.5
@@ -43,43 +45,26 @@ class _Share:
 
     def __init__(self, role: Role, threads: Pool) -> None:
         self.open_requests = 0
-        self._role, self._threads = role, threads
-        # Others can wait for the effect of their changes, which must not keep them from making the next one.
-        self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS) if role is Role.VIEWER else contextlib.nullcontext()
+        self._role = role
+        self._threads = Pool(THREADS_PER_CALLER, within=threads) if role in _LIMITED else threads
+        self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS)
         self._turn = asyncio.Lock()
         self._used_until_s = 0.0
         """Until when the caller has used up the share, in seconds since boot."""
 
-    async def run(self, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    async def run(self, work: Callable[[], Coroutine[Any, Any, T]], *, only_reads: bool = True) -> T:
         """Wait for the caller's turn, and then do the work of one request."""
-        async with self._running:
+        # A change can wait for its effect, which must not keep an operator from making the next one.
+        is_counted = self._role is Role.VIEWER or (self._role is Role.OPERATOR and only_reads)
+        async with self._running if is_counted else contextlib.nullcontext():
             async with self._turn:  # so the event loop does its other work between two requests of a caller
                 await asyncio.sleep(self._used_until_s - BURST_S - boot_time_s() if self._role in _LIMITED else 0)
             cpu_account.set(self.charge)  # each request has its own task
             with belonging_to(self._threads):
-                return await _charged(work(), self.charge)
+                return await charged(work(), self.charge)
 
     def charge(self, used_s: float) -> None:
         self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / LOOP_SHARE
-
-
-@types.coroutine
-def _charged(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
-    """Await `work`, and call `charge` with the processor time of each of its steps, in seconds."""
-    step: Callable[[], object] = partial(work.send, None)
-    while True:
-        began_s = time.thread_time()
-        try:
-            awaited = step()
-        except StopIteration as ended:
-            return cast("T", ended.value)
-        finally:
-            charge(time.thread_time() - began_s)
-        try:
-            yield awaited
-            step = partial(work.send, None)
-        except BaseException as raised:  # noqa: BLE001 - a cancellation, for example, which `work` must get
-            step = partial(work.throw, raised)
 
 
 class CallerLimits:

@@ -182,6 +182,7 @@ def _administrator_route(method: str, path: str, handler: Handler, *query: str) 
     return Route(method, path, Role.ADMINISTRATOR, handler, (*CHANGE_PARAMETERS, *query))
 
 
+COMPARE_PATH: Final = "/v1/configuration/compare"
 FORECAST_PATH: Final = "/v1/forecast"
 HISTORY_PATH: Final = "/v1/history"
 SIGN_IN_LINK_PATH: Final = "/v1/sign-in-link"
@@ -236,7 +237,7 @@ _SINGLE_ROUTES: Final = (
     ),
     Route(
         "POST",
-        "/v1/configuration/compare",
+        COMPARE_PATH,
         Role.VIEWER,
         configuration_handlers.compare_file,
         in_worker=True,

@@ -10,8 +10,8 @@ from quorate.model.base import LocalValue
 T = TypeVar("T")
 P = ParamSpec("P")
 
-WorkerName = Literal["viewer", "operator", "administrator", "forecast", "logs"]
-"""Each role has a worker, so that it never waits for a lower role. The slow forecast and the logs have their own."""
+WorkerName = Literal["viewer", "operator", "administrator", "plans", "forecast", "viewer-forecast", "logs"]
+"""Each role has a worker, so that it never waits for a lower role. Slow jobs and the logs have their own."""
 
 
 class Worker(Protocol):

@@ -13,10 +13,11 @@ import asyncio
 import contextlib
 import threading
 import time
-from collections.abc import Callable, Iterator
+import types
+from collections.abc import Callable, Coroutine, Generator, Iterator
 from contextvars import ContextVar, copy_context
 from functools import partial
-from typing import Final, ParamSpec, TypeVar
+from typing import Any, Final, ParamSpec, TypeVar, cast
 
 T = TypeVar("T")
 P = ParamSpec("P")
@@ -45,6 +46,25 @@ _pool: Final = ContextVar[Pool | None]("pool", default=None)
 _abandoned: Final = ContextVar[threading.Event | None]("abandoned", default=None)
 cpu_account: Final = ContextVar[Callable[[float], None] | None]("CPU account", default=None)
 """If a task sets this function, its event loop calls it with the CPU time of each thread of the task, in seconds."""
+
+
+@types.coroutine
+def charged(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
+    """Await `work`, and call `charge` with the processor time of each of its steps, in seconds."""
+    step: Callable[[], object] = partial(work.send, None)
+    while True:
+        began_s = time.thread_time()
+        try:
+            awaited = step()
+        except StopIteration as ended:
+            return cast("T", ended.value)
+        finally:
+            charge(time.thread_time() - began_s)
+        try:
+            yield awaited
+            step = partial(work.send, None)
+        except BaseException as raised:  # noqa: BLE001 - a cancellation, for example, which `work` must get
+            step = partial(work.throw, raised)
 
 
 @contextlib.contextmanager

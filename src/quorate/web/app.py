@@ -310,10 +310,9 @@ class Console:
         asked = request.query_params
         about = asked.get("object", "")
         query = {name: value for name in ("object", "text", AFTER) if (value := asked.get(name))}
-        summary, changes = await asyncio.gather(
-            self._screen.summary(session),
-            self._service.history(session, limit=str(MOST_ROWS + 1), **query),
-        )
+        summary = await self._screen.summary(session)
+        reading = self._service.read(session, "/v1/history", PastChanges, limit=str(MOST_ROWS + 1), **query)
+        changes = await (or_no_changes(reading) if summary.is_old else reading)  # without a majority, the page says so
         page = changes.changes[:MOST_ROWS]  # one more change says that another page follows
         last = str(page[-1].revision) if len(changes.changes) > MOST_ROWS else ""
         return self._screen.show(

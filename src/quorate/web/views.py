@@ -28,6 +28,7 @@ class _Kept(MutableState):
     """The generation and revision of the database to which the view belongs."""
     answer: asyncio.Task[Value]
     ended_s: float = 0.0
+    renewal_failed: bool = False
 
     @property
     def has_answer(self) -> bool:
@@ -79,12 +80,13 @@ class Views:
         return cast("V", kept.answer.result())
 
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
-        """Do the same as `read_slow`, but return None if the first answer is late or is a refusal."""
+        """Do the same as `read_slow`, but return None if the first answer is late or the last request has failed."""
         try:
             async with asyncio.timeout(FIRST_WAIT_S):
                 if (first := self._kept.get((path,))) is not None:
                     await asyncio.wait([first.answer])  # a change of the cluster must not start it again
-                return await self.read_slow(session, me, path, kind)
+                found = await self.read_slow(session, me, path, kind)
+                return None if first is not None and first.renewal_failed else found
         except TimeoutError:
             if (kept := self._kept.get((path,))) is not None:
                 kept.answer.add_done_callback(lambda _: self._renewed())
@@ -113,6 +115,9 @@ class Views:
         renewal = self._renewals.pop(key)
         if renewal.has_answer:
             self._kept[key] = renewal
+            self._renewed()
+        elif not renewal.answer.cancelled() and (kept := self._kept.get(key)) and not kept.renewal_failed:
+            kept.renewal_failed = True
             self._renewed()
 
     def _ask(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _Kept:

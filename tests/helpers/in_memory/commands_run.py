@@ -62,4 +62,4 @@ async def make_resource(world: NodeInMemory, name: str, group: str = "web", **fi
 
 def properties_of(world: NodeInMemory, kind: str, name: str) -> PropertyList:
     """Return the properties of objects, in the two steps of the API."""
-    return list_properties(world, kind, name, numerous_properties(world, kind))
+    return list_properties(world, kind, name, numerous_properties(world, kind, name))

@@ -100,6 +100,7 @@ class NodeInMemory:
         self._chance = itertools.count(1)
         self.newest_witness_log = SeenWitnessLog(self.signer._file_paths.seen_witness_log).newest
         self.workers: dict[WorkerName, Worker] = {name: MemoryWorker() for name in get_args(WorkerName)}
+        self.plan_lock = asyncio.Lock()
         self.support = SupportData(self.signer._file_paths, self.view, self.secret_keys, self.workers["logs"])
         self.read_log, self.read_resource_log = self.support.read_log, self.support.read_resource_log
 

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import socket
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from contextvars import Context
 from functools import partial
 from typing import ParamSpec, TypeVar, cast
 
 from quorate.adapters.worker.channel import serve, submit
+from quorate.model.problems import Refused, error
 from quorate.runtime.threads import start_thread
 
 T = TypeVar("T")
@@ -27,8 +29,20 @@ class MemoryWorker:
     def __init__(self) -> None:
         self._turn = asyncio.Lock()
         self.jobs = 0
+        self.fails = False
+        self.asked = asyncio.Event()
+
+    @contextlib.asynccontextmanager
+    async def busy(self) -> AsyncIterator[None]:
+        """Let all jobs wait during this block. The first one sets `asked`."""
+        async with self._turn:
+            self.asked.clear()
+            yield
 
     async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+        self.asked.set()
+        if self.fails:
+            raise Refused([error("worker_failed", problem="ended with status -9")])
         async with self._turn:
             self.jobs += 1
             ours, theirs = socket.socketpair()

@@ -13,14 +13,15 @@ import inspect
 import pickle
 import socket
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from functools import partial
 from typing import Any, Final, cast
 
 from quorate.model.base import LocalValue
 from quorate.ports.worker import Reference
-from quorate.runtime.threads import belonging_to, in_thread
+from quorate.runtime.tasks import first_of
+from quorate.runtime.threads import belonging_to, charged, cpu_account, in_thread
 
 
 class ChannelClosed(BaseException):
@@ -124,10 +125,20 @@ async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcom
     After an error or a cancellation, the other end must be closed. That also ends the thread of this call.
     """
     loop, channel = asyncio.get_running_loop(), _Channel(own := connection.dup())
+    charge, ended = cpu_account.get(), asyncio.Event()
+
+    async def for_caller(work: Coroutine[Any, Any, object]) -> object:
+        return await (work if charge is None else charged(work, charge))
+
+    async def abort_at_end() -> object:
+        await ended.wait()
+        raise ConnectionAbortedError
 
     def execute(callback: _Callback) -> object:
         result = getattr(channel.targets[callback.target], callback.method)(*callback.arguments, **callback.named)
-        return asyncio.run_coroutine_threadsafe(result, loop).result() if inspect.iscoroutine(result) else result
+        if not inspect.iscoroutine(result):
+            return result
+        return asyncio.run_coroutine_threadsafe(first_of(for_caller(result), abort_at_end()), loop).result()
 
     def converse() -> Outcome:
         with own:  # the owner may close `connection` at any time, and its number could be reused
@@ -137,4 +148,7 @@ async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcom
             return cast("Outcome", message)
 
     with belonging_to(None):  # a worker has one job at a time, and waiting for it must not take a thread of a pool
-        return await in_thread(converse)
+        try:
+            return await in_thread(converse)
+        finally:
+            ended.set()

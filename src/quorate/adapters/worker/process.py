@@ -41,7 +41,9 @@ LIMITS: Final[dict[WorkerName, Limits]] = {
     "viewer": Limits(),
     "operator": Limits(),
     "administrator": Limits(time_s=300.0, memory_mib=2048, nice=5),
+    "plans": Limits(time_s=300.0, memory_mib=2048, nice=5),
     "forecast": Limits(time_s=180.0),
+    "viewer-forecast": Limits(time_s=180.0),
     "logs": Limits(nice=5),
 }
 

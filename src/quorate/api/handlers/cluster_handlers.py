@@ -132,9 +132,9 @@ async def list_properties(call: Call[NoInput]) -> PropertyList:
 
     `kind` selects a class of objects, and `object` selects one object.
     """
-    context, kind = call.context, call.query.get("kind", "")
-    numerous = await in_thread(properties.numerous_properties, copy_context(context, context.types), kind)
-    return properties.list_properties(context, kind, call.query.get("object", ""), numerous)
+    context, kind, name = call.context, call.query.get("kind", ""), call.query.get("object", "")
+    numerous = await in_thread(properties.numerous_properties, copy_context(context, context.types), kind, name)
+    return properties.list_properties(context, kind, name, numerous)
 
 
 async def can_depend(call: Call[NoInput]) -> DependencyAnswer:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -37,6 +39,8 @@ from quorate.wire.configuration_file import FileContent, write_file
 
 MAX_PLANS: Final = 20
 """How often the plan for a file is made again because objects in it were changed meanwhile."""
+TURN_LIMIT_S: Final = 300.0
+"""The longest wait for the plans of other files."""
 
 
 async def export_file(call: Call[NoInput]) -> ConfigurationText:
@@ -73,7 +77,7 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     if call.made is not None:
         return await call.run_change(_use_once(Change((), (), call.made.answer)))
     context = call.context
-    wanted, content = await call.worker.run(read_configuration, call.body.text)
+    wanted, content = await context.workers["plans"].run(read_configuration, call.body.text)
     objections = dict[str, Sequence[Problem]]()
     if not call.flag("ignore_agent"):
         view = copy_context(context).view
@@ -93,11 +97,22 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     agents = {device.agent for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))
     given = FileInput(wanted, not content.problems, call.body.secrets, objections, absent, await _copies(call, wanted))
-    for _ in range(MAX_PLANS):
-        try:
-            return await call.run_change(_use_once(await _plan(call, given, content)), _states_reached)
-        except _PlanOutdated:
-            continue
+    return await _plan_and_commit(call, given, content)
+
+
+async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> ChangeResponse:
+    """Apply one file at a time, because each commit makes all other plans outdated."""
+    try:
+        async with asyncio.timeout(TURN_LIMIT_S):
+            await call.context.plan_lock.acquire()
+    except TimeoutError:
+        raise Refused([error("worker_busy", seconds=f"{TURN_LIMIT_S:g}")]) from None
+    with contextlib.ExitStack() as turn:
+        turn.callback(call.context.plan_lock.release)
+        call = replace(call, on_made=turn.close)  # the next file does not wait until the groups are online
+        for _ in range(MAX_PLANS):
+            with contextlib.suppress(_PlanOutdated):
+                return await call.run_change(_use_once(await _plan(call, given, content)), _states_reached)
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 
 
@@ -136,7 +151,7 @@ async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: Fil
     lent = replace(
         call.change_context(), types=by_reference(context.types), secret_keys=by_reference(context.secret_keys)
     )
-    return await call.worker.run(_make_plan, copy_context(context).view, given, content, lent)
+    return await context.workers["plans"].run(_make_plan, copy_context(context).view, given, content, lent)
 
 
 def _make_plan(

@@ -11,6 +11,7 @@ from quorate.control.cluster import alert_receivers
 from quorate.control.execution.lookup import find_resource_or_copy, require, whole_number
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Refused
 from quorate.model.resources.copies import copy_node, stored_id
 from quorate.schema.alerts import AlertTest
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
@@ -18,6 +19,8 @@ from quorate.schema.support import LogPart, LogRequest, MachineDescription, Reso
 USUAL_LINES: Final = 30
 LOG_LIMIT_S: Final = 6.0
 """The longest wait for the lines of another node, which may have to start its worker process first."""
+OWN_LOG_LIMIT_S: Final = 15.0
+"""The same for this node. Clients give up after 20 s."""
 
 
 async def describe_machine(call: Call[NoInput]) -> MachineDescription:
@@ -49,7 +52,11 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
     async def ask(node: NodeSpec) -> ResourceLog | None:
         request = ResourceLogRequest(resource=resource, limit=limit, after_us=after_us.get(node.node, 0))
         if node.node == context.node:
-            return await context.read_resource_log(request)
+            try:
+                async with asyncio.timeout(OWN_LOG_LIMIT_S):
+                    return await context.read_resource_log(request)
+            except (Refused, TimeoutError):
+                return None  # the lines of the other nodes are still useful
         if node.node not in view.authority.up():
             return None
         answer = await call.ask(node, f"/v1/nodes/{node.node}/resource-log", encode(request), LOG_LIMIT_S)

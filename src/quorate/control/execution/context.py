@@ -5,6 +5,7 @@ The service implements `Context`. Tests use a twin of `Context`.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from typing import Literal, Protocol
 
@@ -85,6 +86,10 @@ class Context(ReadContext, Protocol):
     @property
     def workers(self) -> Mapping[WorkerName, Worker]:
         """Return the worker processes of this node."""
+
+    @property
+    def plan_lock(self) -> asyncio.Lock:
+        """Return the lock that a request holds while it plans and commits a configuration file."""
 
     def caller_with_key(self, key: str) -> Caller:
         """Return the node or person whose public key has this SHA-256 hash.

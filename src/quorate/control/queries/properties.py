@@ -40,9 +40,14 @@ _DRAINS: Final[dict[Outcome, str]] = {"pending": "draining", "done": "completed"
 """The words that describe how far the drain of a node is."""
 
 
-def numerous_properties(context: TypedReadContext, kind: str) -> dict[str, list[ObjectProperties]]:
+def numerous_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
     """Return the objects of those kinds that take long in a large cluster, by kind. A thread can do this on a copy."""
-    return {each: find(context) for each, find in _NUMEROUS.items() if kind in {"", each}}
+    wanted = _full_name(context.view, kind, name).casefold()
+    return {each: find(context, wanted) for each, find in _NUMEROUS.items() if kind in {"", each}}
+
+
+def _full_name(view: ClusterView, kind: str, name: str) -> str:
+    return view.resource_name(require(find_resource, view, name)) if name and kind == "resource" else name
 
 
 def list_properties(
@@ -54,12 +59,14 @@ def list_properties(
     Refused if there is no object with this name. `numerous` is the result of `numerous_properties`.
     """
     kinds = (kind,) if kind else CLASSES
-    if name and kind == "resource":
-        name = context.view.resource_name(require(find_resource, context.view, name))
+    view, name = context.view, _full_name(context.view, kind, name)
     found = [made for each in kinds for made in (numerous[each] if each in _NUMEROUS else _OBJECTS[each](context))]
     chosen = [one for one in found if not name or one.name.casefold() == name.casefold()]
     if name and not chosen:
-        raise Refused([unknown_name(kind or "object", name, [one.name for one in found], "name")])
+        names = [one.name for one in found]
+        names += [one.record.name for one in view.stored_groups.values() if "group" in kinds]
+        names += [view.resource_name(one.record) for one in view.stored_resources.values() if "resource" in kinds]
+        raise Refused([unknown_name(kind or "object", name, names, "name")])
     if kind and not chosen:
         chosen = [object_properties(kind, "", None, {}, {})]
     return PropertyList(as_of=as_of(context), objects=tuple(chosen))
@@ -127,10 +134,12 @@ def _nodes(context: Context) -> list[ObjectProperties]:
     return made
 
 
-def _groups(context: TypedReadContext) -> list[ObjectProperties]:
+def _groups(context: TypedReadContext, wanted: str) -> list[ObjectProperties]:
     view, made = context.view, []
     for own, known in sorted(view.stored_groups.items(), key=lambda entry: entry[1].record.name.casefold()):
         spec: GroupSpec = known.record
+        if wanted and spec.name.casefold() != wanted:
+            continue
         seen = queries.view_group(view, own)
         assigned = view.assignments.get(own)
         shown: dict[str, PropertyValue] = {
@@ -227,10 +236,10 @@ def _interfaces(context: Context) -> list[ObjectProperties]:
     return made
 
 
-_NUMEROUS: dict[str, Callable[[TypedReadContext], list[ObjectProperties]]] = {
+_NUMEROUS: dict[str, Callable[[TypedReadContext, str], list[ObjectProperties]]] = {
     "group": _groups,
     "resource": resource_properties,
-    "type": type_properties,
+    "type": lambda context, _: type_properties(context),
 }
 _OBJECTS: dict[str, Callable[[Context], list[ObjectProperties]]] = {
     "cluster": _cluster,

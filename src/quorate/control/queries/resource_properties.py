@@ -13,11 +13,13 @@ from quorate.model.resources.workload import CORE_GROUP, ResourceSpec
 from quorate.schema.properties import ObjectProperties
 
 
-def resource_properties(context: TypedReadContext) -> list[ObjectProperties]:
-    """Return the properties of every resource, sorted by name."""
+def resource_properties(context: TypedReadContext, wanted: str) -> list[ObjectProperties]:
+    """Return the properties of every resource, sorted by name. `wanted` selects one by its name in lower case."""
     view, made = context.view, []
     for own, known in sorted(view.stored_resources.items(), key=lambda entry: entry[1].record.name.casefold()):
         spec: ResourceSpec = known.record
+        if wanted and view.resource_name(spec).casefold() != wanted:
+            continue
         seen = queries.view_resource(view, spec)
         manifest = context.types.find(spec.type)
         shown: dict[str, PropertyValue] = {

@@ -46,6 +46,12 @@ PROBLEMS: Final[Messages] = {
         remedy="try again, or send the request to another node",
         status=503,
     ),
+    "preview_late": Message(
+        "nothing was changed, because this node could not check the preview within {seconds} s",
+        cause="Before a confirmed change, a worker process checks that its preview is still true. This worker is busy.",
+        remedy="try again, or make the change on the command line",
+        status=503,
+    ),
     "worker_failed": Message(
         "the worker process of this node {problem}",
         cause="If the machine has too little memory, the kernel kills this process first. Nothing was changed.",

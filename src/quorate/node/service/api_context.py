@@ -84,6 +84,7 @@ class ApiContext:
         self.newest_witness_log = SeenWitnessLog(context.file_paths.seen_witness_log).newest
         self.check_node = NodeChecks().answer
         self.workers = {name: WorkerProcess(name, limits) for name, limits in LIMITS.items()}
+        self.plan_lock = asyncio.Lock()
         self._support = SupportData(context.file_paths, context.view, secret_keys, self.workers["logs"])
         self.read_log, self.read_resource_log = self._support.read_log, self._support.read_resource_log
         self.console_port = context.settings.console_port
