@@ -144,7 +144,7 @@ async def test_member_does_not_start_if_its_data_are_newer_than_its_log(
     async with running(file_paths, first) as node:
         status = await node.until(lambda status: status.runs or status.lacks_data)
         assert (status.runs, status.code) == (not code, code)
-        node.connection.order(replace(first, member="b2"))
+        write_log(folder / "member/a1", 0xA101, 8)
         await node.until(lambda status: status.runs and not status.lacks_data)
 
 

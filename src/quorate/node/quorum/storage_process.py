@@ -353,6 +353,8 @@ class QuorumStorageProcess:
             self._can_run = self._may_create(order)
         elif (comparison := self._compare_once(Path(self._control.data_dir) / order.member)).done():
             self._can_run = not comparison.result()
+            if not self._can_run:
+                self._comparison = None  # an administrator can put a good copy back
         else:
             return
         if self._can_run:
