@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
 import pytest
+from in_memory.data_files import write_log
 from in_memory.task_context import GivenContext
 from servers.etcd_members import running_members
 
@@ -24,6 +25,7 @@ from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.voters import VoterTask
 from quorate.runtime.overriding import override
+from quorate.wire.sentinel_channel import EndProcess, RunProcess
 
 pytestmark = pytest.mark.etcd
 
@@ -118,3 +120,18 @@ async def test_coordinator_does_not_judge_a_new_mark_by_an_older_list_of_members
     with pytest.raises(asyncio.CancelledError):
         await VoterTask(cluster, lambda: "").run()
     assert await cluster.record() == PENDING
+
+
+async def test_learner_that_has_taken_the_id_of_a_removed_member_starts_anew(
+    tmp_path: Path, etcd_client: SlowAnswers
+) -> None:
+    cluster = Cluster(
+        node=2, nodes=[PENDING], root=tmp_path, etcd_client=etcd_client, settings=Settings(etcd="/opt/etcd")
+    )
+    await cluster.put(KEY, encode(PENDING))
+    await etcd_client.add_member([PENDING.peer_url], learner=True)
+    member = LocalMember(cluster, lambda _: True, lambda: asyncio.sleep(0, True), lambda: None)
+    write_log(member.data_dir, 0xA101, 0)
+    await member._advance(cluster.view.nodes[2])
+    assert [type(order) for order in cluster.sent] == [EndProcess, RunProcess]
+    assert not any(path.is_dir() for path in cluster.file_paths.store.iterdir()), "nobody may force quorum with it"

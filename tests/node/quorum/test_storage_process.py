@@ -161,3 +161,10 @@ async def test_node_renews_its_claim_while_it_reads_the_log(tmp_path: Path) -> N
                 await asyncio.sleep(0.05)
             assert not (await node.until(lambda status: status.controls_storage)).runs
         await node.until(lambda status: status.runs)
+
+
+async def test_member_that_has_taken_the_id_of_a_removed_member_lacks_its_data(tmp_path: Path) -> None:
+    folder, file_paths = await used_storage(tmp_path)
+    write_log(folder / "member/b2", 0xA101, 0)
+    async with running(file_paths, replace(order(folder, known=True), member="b2", argv=("sleep", "600"))) as node:
+        assert (await node.until(lambda status: status.runs or status.lacks_data)).lacks_data

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
+from quorate.adapters.etcd.log_end import UnreadableLog, has_taken_other_id, read_log_end
 from quorate.files.paths import flush_folder, make_folder
 
 _PAGE: Final = struct.Struct("=QHHI")
@@ -48,10 +48,15 @@ def read_applied_entry(data_dir: Path) -> int:
         return tree.unpack(_NUMBER, tree.values(tree.bucket(b"meta"))[_APPLIED])[0]
 
 
-def is_newer_than_log(data_dir: Path) -> bool:
-    """Return True if the data file has changes that the log lacks. etcd would skip as many new entries."""
+def has_wrong_log(data_dir: Path, member: str = "") -> bool:
+    """Return True if the data file has changes that the log lacks. etcd would skip as many new entries.
+
+    With the id of a `member`, also return True if the log is that of another member.
+    """
     try:
         end = read_log_end(data_dir)
+        if member and has_taken_other_id(end, member):
+            return True
         return end is not None and read_applied_entry(data_dir) > end.last_entry
     except (UnreadableLog, UnreadableData):
         return False  # etcd reports such damage when it starts

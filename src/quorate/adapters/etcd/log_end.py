@@ -57,6 +57,14 @@ def read_log_end(data_dir: Path) -> MemberLog | None:
     return found
 
 
+def has_taken_other_id(end: MemberLog | None, member: str) -> bool:
+    """Return True if a new member runs under another id than `member` (hexadecimal). It never gets an entry then.
+
+    A new member asks a peer for its id. While a peer restarts, it replays its log, and lists members of the past.
+    """
+    return end is not None and end.member != member and not end.last_entry
+
+
 def _end_of(path: Path) -> MemberLog | None:
     """Return the member's id and the newest entry in one file of the log. The entry is 0 if the file has none yet."""
     newest: dict[bytes, bytes] = {}  # a later entry replaces one with the same number that had no majority

@@ -10,6 +10,7 @@ steps.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import re
 import shutil
@@ -17,6 +18,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from quorate.adapters.etcd.errors import EtcdError
+from quorate.adapters.etcd.log_end import UnreadableLog, has_taken_other_id, read_log_end
 from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, find_binary
 from quorate.core.authority.authority_view import Known
@@ -190,7 +192,7 @@ class LocalMember:
         return True
 
     async def start_empty(self, members: tuple[Member, ...]) -> None:
-        """Archive the member's data, and start it with the same id. Only safe for one of exactly two voters."""
+        """Archive the member's data, and start it with the same id. Only safe for a learner, or one of two voters."""
         self._context.send_to_sentinel(EndProcess("etcd"))
         await asyncio.sleep(STEP_PAUSE_S)  # the sentinel may just have started it again
         while "etcd" in self._context.processes:
@@ -294,6 +296,10 @@ class LocalMember:
                 # A new member refuses to start with an outdated list of members. Another member may have been removed
                 # since the last start.
                 self._start(spec, self._initial(spec, members), new=False)
+            elif await self._has_other_id(mine):
+                await in_thread(write_file, self._never_voted, b"")
+                await self.start_empty(members)
+                return "the new database member had taken the id of a removed one, and starts again"
             if not spec.vote_pending or self._marked_member != mine.id:
                 # The coordinator may be clearing the mark of a former member. A new revision makes that fail.
                 if await self._record(known, replace(spec, vote_pending=True)):
@@ -306,6 +312,11 @@ class LocalMember:
             return ""
         await self._record(known, replace(spec, votes=1, vote_pending=False))
         return ""
+
+    async def _has_other_id(self, mine: Member) -> bool:
+        with contextlib.suppress(UnreadableLog):
+            return not mine.name and has_taken_other_id(await in_thread(read_log_end, self.data_dir), f"{mine.id:x}")
+        return False
 
     async def _withdraw_rebuild_request(self) -> None:
         """Withdraw the request to rebuild the member, because the old member is removed and its folder archived.

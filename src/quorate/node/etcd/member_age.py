@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Collection
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.data_file import is_newer_than_log
+from quorate.adapters.etcd.data_file import has_wrong_log
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.core.authority.messages import Heard
@@ -127,7 +127,7 @@ class MemberAge:
         return await self._check_disk(removals) and removals == self._removals
 
     async def _check_disk(self, removals: int) -> bool:
-        is_torn = await in_thread(is_newer_than_log, self._data_dir)
+        is_torn = await in_thread(has_wrong_log, self._data_dir)
         try:
             log_end = await in_thread(read_log_end, self._data_dir)
             if removals != self._removals:

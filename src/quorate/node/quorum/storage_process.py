@@ -23,7 +23,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.data_file import is_newer_than_log
+from quorate.adapters.etcd.data_file import has_wrong_log
 from quorate.adapters.quorum_storage.opening import open_storage
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import (
@@ -369,7 +369,7 @@ class QuorumStorageProcess:
             self._wake()
 
         if self._comparison is None:
-            self._comparison = start_task(in_thread(is_newer_than_log, folder), "comparison of data and log")
+            self._comparison = start_task(in_thread(has_wrong_log, folder, folder.name), "comparison of data and log")
             self._comparison.add_done_callback(check_again)
         return self._comparison
 

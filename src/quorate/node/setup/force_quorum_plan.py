@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-from quorate.adapters.etcd.data_file import UnreadableData, data_file, is_newer_than_log, read_applied_entry
+from quorate.adapters.etcd.data_file import UnreadableData, data_file, has_wrong_log, read_applied_entry
 from quorate.control.execution.names import unknown_name
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
@@ -111,7 +111,7 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
 def _seed(data: Path, own: NodeSpec) -> Path | None:
     """Return the newest complete data of a node that has given up its vote, or whose log is incomplete."""
     if own.votes or not own.weight:
-        return data if is_newer_than_log(data) else None
+        return data if has_wrong_log(data) else None
     folders = [*archived_folders(data), *(() if never_voted_file(data).exists() else (data,))]
     voted = next((folder for folder in reversed(folders) if data_file(folder).exists()), None)
     with contextlib.suppress(UnreadableData):

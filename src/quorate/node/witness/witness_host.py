@@ -17,7 +17,7 @@ from typing import Final
 
 from quorate.adapters import pki
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.data_file import is_newer_than_log
+from quorate.adapters.etcd.data_file import has_wrong_log
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.adapters.etcd.messages import Member, RangeRequest
@@ -214,10 +214,8 @@ class WitnessedCluster:
                 f"database member {member:x} has a folder without a log; this witness host needs a new member"
             )
             return False
-        if await in_thread(is_newer_than_log, self._folder.data(member)):
-            self._log_once(
-                f"the data of member {member:x} are newer than its log; this witness host needs a new member"
-            )
+        if await in_thread(has_wrong_log, self._folder.data(member), f"{member:x}"):
+            self._log_once(f"the data of member {member:x} do not fit its log; this witness host needs a new member")
             return False
         loop = asyncio.get_running_loop()
         self._needed_at = 0.0
