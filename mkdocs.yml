@@ -53,6 +53,7 @@ nav:
       - howto/console.md
       - howto/top.md
       - howto/move-and-maintain.md
+      - howto/commands-by-hand.md
       - howto/place-groups.md
       - howto/checks-and-labels.md
       - howto/alerts.md

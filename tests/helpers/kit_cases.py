@@ -5,7 +5,9 @@ A test compares `CASES` with the tables `BUILT_IN` and `FAMILIES`, so a new type
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import contextlib
+import subprocess
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -186,6 +188,18 @@ BY_TYPE: Final = {name + case.member: case for name, case in CASES.items()}
 """The same cases, by the full name of their type."""
 
 
+@contextlib.contextmanager
+def empty_disk(image: Path) -> Iterator[str]:
+    """Offer a loop device with an empty disk."""
+    with image.open("wb") as file:
+        file.truncate(32 << 20)
+    device = subprocess.run(("losetup", "--find", "--show", image), check=True, capture_output=True, text=True)
+    try:
+        yield device.stdout.strip()
+    finally:
+        subprocess.run(("losetup", "--detach", device.stdout.strip()), check=True)
+
+
 def prepare(lab: Lab, machine: Machine, commands: str) -> None:
     """Run the preparation of a case on a machine."""
     done = backends.run(lab.backend, machine, ("sh", "-ec", commands), limit_s=120.0, capture=True)
@@ -198,7 +212,8 @@ def options_of(name: str, folder: Path) -> list[str]:
     for key, value in BY_TYPE[name].properties.items():
         definition = find_manifest(name).find(key)
         assert definition is not None
+        text = ",".join(map(str, value)) if isinstance(value, list) else value
         if definition.secret:
             (folder / key).write_text(str(value))
-        options += ("--secret-file", f"{key}={folder / key}") if definition.secret else ("--set", f"{key}={value}")
+        options += ("--secret-file", f"{key}={folder / key}") if definition.secret else ("--set", f"{key}={text}")
     return options

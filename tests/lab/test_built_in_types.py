@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import random
 import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from kit_cases import BY_TYPE, DISK, Case, options_of, prepare
+from kit_cases import BY_TYPE, DISK, Case, empty_disk, options_of, prepare
 from real_nodes.host_under_test import require_root
 from real_nodes.made_labs import machine_alone, namespaced
 
@@ -26,17 +24,6 @@ pytestmark = [pytest.mark.root, pytest.mark.soak]
 SINGLE = [name for name, case in BY_TYPE.items() if case.clients is None]
 REPLICATED = [name for name, case in BY_TYPE.items() if case.clients is not None and not case.preparation]
 PREPARED_REPLICAS = [name for name in BY_TYPE if name not in (*SINGLE, *REPLICATED)]
-
-
-@contextlib.contextmanager
-def empty_disk(image: Path) -> Iterator[str]:
-    with image.open("wb") as file:
-        file.truncate(32 << 20)
-    device = subprocess.run(("losetup", "--find", "--show", image), check=True, capture_output=True, text=True)
-    try:
-        yield device.stdout.strip()
-    finally:
-        subprocess.run(("losetup", "--detach", device.stdout.strip()), check=True)
 
 
 @pytest.mark.parametrize("name", SINGLE)

@@ -11,6 +11,7 @@ import subprocess
 import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
+from socket import create_server
 
 import pytest
 from own_user import OWN_USER
@@ -42,7 +43,7 @@ from quorate.resources.postgresql.positions import log_place, place_text
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import Promotion
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 
 
 @pytest.fixture
@@ -189,12 +190,46 @@ async def test_foreign_server_without_a_socket_keeps_its_lock_file(replicas: Rep
     await execute(*control, "-o", f"-k '' -h 127.0.0.2 -p {PORT}", "-l", f"{data}/foreign.log", "start")
     try:
         before = (data / "postmaster.pid").read_text()
-        await first._server.start(standby=False)
-        with pytest.raises(ResourceFailed, match=r"still in use|already exists"):
-            await first._server.wait_until_ready()
+        with pytest.raises(CannotComeOnlineHere, match="still runs"):
+            await first._server.start(standby=False)
         assert (data / "postmaster.pid").read_text() == before
     finally:
         await execute(*control, "stop")
+
+
+@pytest.mark.root
+async def test_standby_that_was_restarted_by_hand_keeps_its_lock_and_its_signal_file(replicas: Replicas) -> None:
+    await replicas.start(2)
+    second, data = replicas[2], replicas.folder / "n2"
+    await second.offline()
+    control = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", f"{PROGRAMS}/pg_ctl", f"-sD{data}")
+    await execute(*control, "-l", f"{data}/foreign.log", "restart")
+    try:
+        before = (data / "postmaster.pid").read_text()
+        for step in (second.create, second.seal, lambda: second.stand_by(at(1)), lambda: second.rebuild(at(1))):
+            with pytest.raises(ResourceProblem) as refusal:
+                await step()
+            assert (data / "standby.signal").exists()
+            assert (data / "postmaster.pid").read_text() == before
+            assert f"(process {before.split()[0]}) still runs" in str(refusal.value)
+    finally:
+        await execute(*control, "stop")
+
+
+@pytest.mark.root
+async def test_server_that_gets_only_one_of_its_addresses_is_not_online(replicas: Replicas) -> None:
+    change(replicas[1], listen_addresses=["127.0.0.1", "127.0.0.2"])
+    await replicas[1].create()
+    with create_server(("127.0.0.2", PORT)), pytest.raises(CannotComeOnlineHere, match=f"uses port {PORT}"):
+        await replicas.promote(1, 1)
+
+    # The same result as if a program takes the address after this check, and frees it again.
+    file, server = replicas[1]._folders.run / "postgresql.conf", replicas[1]._server
+    file.write_text(file.read_text().replace(", 127.0.0.2", ""))
+    await server.start(standby=True)
+    with pytest.raises(ResourceFailed, match=r"does not listen at 127\.0\.0\.2"):
+        await server.wait_until_ready()
+    assert not server.running
 
 
 LISTENER = """

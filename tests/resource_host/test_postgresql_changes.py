@@ -137,6 +137,7 @@ async def test_node_tries_values_before_they_are_stored(replicas: Replicas) -> N
     first, without_data = replicas[1], replicas[2]
     await first.create()
     await replicas.promote(1, 1)
+    change(first, port=PORT + 1)  # its own server has the first port
     usual = dict(first.context.properties)
     assert [check.reason for one in (first, without_data) for check in await one.check_node() if not check.passed] == []
     for values, reason in WRONG_VALUES:

@@ -34,7 +34,7 @@ async def test_probes_are_answered_although_many_clients_are_silent() -> None:
         assert clients[0].recv(1) == b"", "the oldest connection has made room"
         clients[-1].sendall(b"GET / HTTP/1.1\r\n\r\n")
         assert clients[-1].recv(100).startswith(b"HTTP/1.1 200 ")
-        assert [one.reason for one in await resource.check_node()] == ["Address already in use"]
+        assert ["uses port" in one.reason for one in await resource.check_node()] == [True]
 
 
 async def test_port_that_cannot_be_opened_fails_the_start_with_the_reason() -> None:

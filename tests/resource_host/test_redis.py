@@ -29,8 +29,8 @@ from quorate.node.config.retired_state import archive_state
 from quorate.resources.postgresql import folders
 from quorate.resources.redis import access
 from quorate.resources.redis.resource import Redis
-from quorate.resources.redis.server import IDENTITY
 from quorate.resources.redis.state import RedisState, lost_state
+from quorate.resources.server_processes import REDIS_IDENTITY
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineHere
@@ -201,7 +201,7 @@ async def test_copy_never_replaces_another_database(replicas: tuple[Redis, Redis
         await administer(second, "FUNCTION", "FLUSH")
         await administer(second, "SHUTDOWN")
         await second.terminate()
-        Path(second._server.settings.data_folder, IDENTITY).unlink()  # noqa: ASYNC240 - it is in memory
+        Path(second._server.settings.data_folder, REDIS_IDENTITY).unlink()  # noqa: ASYNC240 - it is in memory
 
 
 @pytest.mark.root

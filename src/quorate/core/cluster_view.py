@@ -46,6 +46,7 @@ from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.replication import ReplicaFact, ReplicationRecord
 from quorate.model.resources.type_reports import TypesFact
 from quorate.model.resources.units import UnitsFact
+from quorate.model.resources.unmanaged import ServersFact
 from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.sessions import Password, SignedIn, SignInLink
 from quorate.model.shared_keys import KeyChange, KeyFact
@@ -77,6 +78,7 @@ class ClusterView:
         self.lapses: dict[int, Known[LapsesFact]] = {}
         self.units: dict[int, Known[UnitsFact]] = {}
         """What each node reports about the systemd units of resources."""
+        self.servers: dict[int, Known[ServersFact]] = {}
         self.types: dict[int, Known[TypesFact]] = {}
         """The resource types that each node cannot use."""
         self.registered_types: dict[str, Known[RegisteredType]] = {}
@@ -284,6 +286,9 @@ class ClusterView:
                 put(self.lapses, int(node), LapsesFact)
             elif rest == "units":
                 put(self.units, int(node), UnitsFact)
+                self.touched_all = True
+            elif rest == "servers":
+                put(self.servers, int(node), ServersFact)
                 self.touched_all = True
             elif rest == "types":
                 put(self.types, int(node), TypesFact)

@@ -51,7 +51,7 @@ def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall
         if known is None:
             found[resource] = find_maintenance(view, "", node, wall_s) is None
         elif not _belongs_on(view, known.record, node):
-            found[resource] = resource in noted and not _is_in_maintenance(view, known.record, node, wall_s)
+            found[resource] = resource in noted and not is_in_maintenance(view, known.record, node, wall_s)
     return found
 
 
@@ -73,6 +73,7 @@ def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     return known is not None and known.record.owner == node and should_be_online(spec, view.intent(spec.group))
 
 
-def _is_in_maintenance(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> bool:
+def is_in_maintenance(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> bool:
+    """Return True if a maintenance covers the resource on this node."""
     covered = find_maintenance(view, spec.group, node, wall_s) is not None
     return covered or spec.id in maintained(view, spec.group, wall_s)

@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Final
 
 ROOT: Final = Path("/sys/fs/cgroup")
+SANDBOX_PREFIX: Final = "sandbox-"
+"""The beginning of the name of a machine sandbox's control group."""
 _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
 """The errors for a file of a control group that was removed before, or while, the file was used."""
 
@@ -34,7 +36,7 @@ def control_group_of(pid: int | str = "self") -> str:
 
     Raises OSError if there is no such process.
     """
-    lines = Path(f"/proc/{pid}/cgroup").read_text().splitlines()
+    lines = os.fsdecode(Path(f"/proc/{pid}/cgroup").read_bytes()).split("\n")  # users can name control groups
     return next((line.removeprefix("0::") for line in lines if line.startswith("0::")), "")
 
 

@@ -36,11 +36,13 @@ ASSIGNMENT = "assignment/"
 LAST_ASSIGNED = "last-assigned"
 """An empty record that each transaction with assignments writes again. Its revision guards the next one."""
 FACT = "fact/"
-FactKind = Literal["adapters", "keys", "lapses", "paths", "quorum", "software", "store", "types", "units", "watchdog"]
+FactKind = Literal[
+    "adapters", "keys", "lapses", "paths", "quorum", "servers", "software", "store", "types", "units", "watchdog"
+]
 """What a node reports under its own key: its network interfaces (`adapters`), its progress in the replacement of the
 shared keys, its suspensions and stalls (`lapses`), the nodes that it hears on each network (`paths`), the quorum
 storage, its software, its member of the cluster database (`store`), the resource types that it cannot use, the systemd
-units of resources, or its watchdog."""
+units of resources, the servers that run outside the cluster, or its watchdog."""
 PATHS = "/paths"
 """The last part of the key below FACT under which a node reports whose heartbeats it receives."""
 NAME = "name/"

@@ -22,6 +22,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.packages import install_step
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.resources.server_processes import container_name
 from quorate.resources.shared_properties import ENVIRONMENT, SECRET_ENVIRONMENT, limit_properties, number_property
 from quorate.runtime.overriding import override
 from quorate.runtime.proxy import Proxy
@@ -136,7 +137,7 @@ class Container(SandboxedService):
 
     @property
     def _name(self) -> str:
-        return f"quorate-{self.context.resource_id}"
+        return container_name(self.context.resource_id)
 
     @override
     async def prepare(self) -> None:

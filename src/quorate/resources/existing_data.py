@@ -5,7 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
-from quorate.sdk.resource_type import CannotComeOnlineHere
+from quorate.resources.server_processes import ServerKey, find_server
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow
+
+SEARCH_LIMIT_S: Final = 30.0
 
 TAKE_OVER: Final = PropertyDefinition(
     name="take_over",
@@ -13,6 +17,16 @@ TAKE_OVER: Final = PropertyDefinition(
     default=False,
     words="true if one node has data in data_folder already; then the cluster never creates an empty database",
 )
+
+
+async def require_no_server(key: ServerKey) -> None:
+    """Raise MissingForNow if a server uses the data. The service may stop it in a moment (decision 0298)."""
+    try:
+        found = await DiskWork(f"the disk of {key.place}", SEARCH_LIMIT_S).run(lambda: find_server(key))
+    except DiskNotResponding as problem:
+        raise CannotComeOnlineHere(str(problem)) from problem
+    if found is not None:
+        raise MissingForNow(f"{found.what} still runs in {key.place}; stop it, and disable its unit if it has one")
 
 
 def nothing_to_take_over(folder: str) -> CannotComeOnlineHere:

@@ -9,6 +9,7 @@ before `start`, unless the last call of this instance was a `stop` that succeede
 
 from __future__ import annotations
 
+import contextlib
 from typing import ClassVar, Final
 
 import msgspec
@@ -22,7 +23,7 @@ from quorate.resources.program_checks import check_program
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import ENVIRONMENT, ms_property
 from quorate.runtime.overriding import override
-from quorate.sdk.facilities import CallEnd, CannotStart, Program
+from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 _NOT_INSTALLED: Final = 5
@@ -119,6 +120,7 @@ class GenericScript(SandboxedService):
         status = await self._call("status", settings.status_limit_ms)
         if status.exit_code != 0:
             raise ResourceFailed(f"{_failure('status', status)}, although start had succeeded")
+        await self._daemons.check(self._sandbox)
 
     @override
     async def offline(self) -> None:
@@ -149,7 +151,17 @@ class GenericScript(SandboxedService):
             raise ResourceFailed(str(problem)) from problem
         if status.exit_code != 0:
             raise ResourceFailed(_failure("status", status))
+        await self._daemons.check(self._sandbox)
         return True
+
+    @override
+    async def terminate(self) -> None:
+        """Kill all processes. Only the script can stop a daemon that somebody has restarted outside the sandbox."""
+        if self._sandbox is not None and self._daemons.outside:
+            self._daemons.outside = ""
+            with contextlib.suppress(FacilityError):  # the next start calls `stop`, too
+                await self._call("stop", self.read_settings(Settings).stop_limit_ms)
+        await super().terminate()
 
     async def _call(self, action: str, limit_ms: int) -> CallEnd:
         assert self._sandbox is not None

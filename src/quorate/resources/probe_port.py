@@ -6,7 +6,6 @@ of the process closes the port. For the same reason, the resource cannot be susp
 
 from __future__ import annotations
 
-import os
 import sys
 from typing import ClassVar, Final
 
@@ -15,6 +14,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources import probe_server
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Program
 from quorate.sdk.resource_type import ResourceFailed
@@ -51,18 +51,16 @@ class ProbePort(SandboxedService):
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
         """Check that no other program has the port. The load balancer would take its answers for ours."""
-        port, reason = int(str(self.context.properties["port"])), ""
-        try:
-            probe_server.listen(port).close()
-        except OSError as problem:
-            reason = os.strerror(problem.errno or 0)
-        words = f"the port {port} is free"
-        return (NodeCheck(code="port_free", words=words, passed=not reason, reason=reason, property="port"),)
+        return (await self._ports().node_check(),)
+
+    def _ports(self) -> ServerPorts:
+        return ServerPorts((ALL_IPV4, ALL_IPV6), int(str(self.context.properties["port"])))
 
     @override
     async def online(self) -> None:
         """Start the program, and return when it listens."""
         await self.terminate()
+        await self._ports().require_free()
         await self._open_sandbox()
         assert self._sandbox is not None
         port = str(self.context.properties["port"])

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from quorate.resources.own_daemons import OwnDaemons
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CannotStart, Sandbox
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
@@ -23,6 +24,7 @@ class SandboxedService(ResourceType):
     """True if `start` has left processes behind. Some services consist only of settings of the kernel."""
 
     async def _open_sandbox(self) -> None:
+        self._daemons = OwnDaemons()
         try:
             self._sandbox = await self.context.processes.open_sandbox(self._on_empty, sees_machine=self.sees_machine)
         except CannotStart as problem:
@@ -37,6 +39,7 @@ class SandboxedService(ResourceType):
             self._sandbox = None
 
     def _on_empty(self) -> None:
+        self._daemons.note_exit()
         if self._left_processes:
             self._left_processes = False
             self.context.suspect_failure("no process of the service is left")

@@ -14,7 +14,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shlex
-from pathlib import Path
 from typing import ClassVar, Final
 from xml.etree import ElementTree as ET
 
@@ -26,6 +25,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.packages import install_step
+from quorate.resources.server_processes import MOVED_MARK, machine_process
 from quorate.resources.shared_properties import number_property
 from quorate.resources.single_calls import call_alone
 from quorate.runtime.overriding import override
@@ -36,9 +36,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, Resou
 CALL_LIMIT_MS: Final = 60_000
 MIGRATION_LIMIT_MS: Final = 3_600_000
 CHECK_INTERVAL_S: Final = 0.1
-PID_FILES: Final = Path("/run/libvirt/qemu")
-"""The folder where libvirt writes the process id of each virtual machine."""
-MARK: Final = ("--uri", "https://quorate.invalid/moved")
+MARK: Final = ("--uri", MOVED_MARK)
 """Names the mark of a machine that was moved, in the metadata of libvirt."""
 
 MANIFEST: Final = Manifest(
@@ -116,9 +114,9 @@ class VirtualMachine(ResourceType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check that the virtual machine is off. Before a start, only the chosen node looks for it."""
+        """Check that the virtual machine is off."""
         domain = self.read_settings(Settings).domain
-        runs = await in_thread(_has_process, domain)
+        runs = await in_thread(machine_process, domain) is not None
         words, reason = f"virtual machine {domain} is off", "a start on another node would run it twice"
         return (NodeCheck(code=NOT_RUNNING, words=words, passed=not runs, reason=reason * runs, property="domain"),)
 
@@ -174,7 +172,10 @@ class VirtualMachine(ResourceType):
         """Wait until libvirt has noticed that the process of the virtual machine was killed. Raise ResourceFailed."""
         try:
             async with asyncio.timeout(CALL_LIMIT_MS / 1000):
-                while await self._state(domain):  # noqa: ASYNC110 - libvirt reports no event to this process
+                while await self._state(domain):  # libvirt reports no event to this process
+                    with contextlib.suppress(ResourceFailed, HoldRefused):  # somebody may have just started it by hand
+                        await self._hold(domain)
+                        await self.terminate()
                     await asyncio.sleep(CHECK_INTERVAL_S)
         except TimeoutError as problem:
             raise ResourceFailed(
@@ -183,12 +184,10 @@ class VirtualMachine(ResourceType):
 
     async def _hold(self, domain: str) -> None:
         """Let the virtual machine end with the lease. Raise ResourceFailed or HoldRefused."""
-        try:
-            pid = int((PID_FILES / f"{domain}.pid").read_text())
-        except (OSError, ValueError) as problem:
-            raise ResourceFailed(f"the process of the virtual machine {domain} is unknown: {problem}") from problem
+        if (process := await in_thread(machine_process, domain)) is None:
+            raise ResourceFailed(f"the process of the virtual machine {domain} is unknown")
         self._stopping = False
-        self._process = await self.context.processes.hold(pid, self._ended)
+        self._process = await self.context.processes.hold(process.pid, self._ended)
 
     def _ended(self) -> None:
         if not self._stopping:
@@ -291,13 +290,6 @@ class VirtualMachine(ResourceType):
             return await call_alone(self.context, program, limit_ms)
         except CannotStart as problem:
             raise CannotComeOnlineHere(f"{problem}. Install it: {install_step('libvirt-clients')}") from problem
-
-
-def _has_process(domain: str) -> bool:
-    try:
-        return Path("/proc", str(int((PID_FILES / f"{domain}.pid").read_text()))).exists()
-    except (OSError, ValueError):
-        return False
 
 
 def _name_in(definition: str) -> str:

@@ -173,6 +173,10 @@ class Sandbox(Protocol):
         """Return True if any process runs in the sandbox."""
         ...
 
+    def contains(self, pid: int) -> bool:
+        """Return True if the process with this id on the node runs in the sandbox. A thread may call this."""
+        ...
+
     async def call(self, program: Program, *, limit_ms: int) -> CallEnd:
         """Run a program until it ends. Processes that it leaves in the background go on.
 

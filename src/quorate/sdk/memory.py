@@ -137,6 +137,10 @@ class MemorySandbox(Sandbox):
         return self._left is not None and self._left.running
 
     @override
+    def contains(self, pid: int) -> bool:
+        return self._left is not None and self._left.running and pid == self._left.pid
+
+    @override
     async def call(self, program: Program, *, limit_ms: int) -> CallEnd:
         if program.arguments[0] in self._world.missing_programs:
             raise CannotStart(f"program {program.arguments[0]}: no such file")

@@ -18,6 +18,7 @@ from quorate.lab.plan import FOLDER_ENVIRONMENT
 from quorate.resources.postgresql import older_copy
 from quorate.resources.postgresql import server as postgresql
 from quorate.resources.redis import server as redis
+from quorate.resources.server_processes import REDIS_IDENTITY
 
 pytestmark = pytest.mark.root
 
@@ -56,7 +57,7 @@ CASES = {
     "identity of Redis data": (
         "mkdir appendonlydir",
         script(redis.NOTE_IDENTITY, ".", "a"),
-        f"grep a {redis.IDENTITY}",
+        f"grep a {REDIS_IDENTITY}",
     ),
     "mark of a secured Redis": ("", script(redis.NOTE_SECURED, "."), f"test -e {redis.SECURED}"),
 }

@@ -28,7 +28,9 @@ from quorate.adapters.process.process_helper import END_LIMIT_S, Helper
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.files.control_groups import (
+    SANDBOX_PREFIX,
     end_control_group,
+    folder_of_process,
     kill_processes_in,
     processes_in,
 )
@@ -57,6 +59,9 @@ class MachineSandbox(Sandbox):
     @property
     def is_empty(self) -> bool:
         return not self._starting and not self._programs and not processes_in(self.folder)
+
+    def contains(self, pid: int) -> bool:
+        return folder_of_process(pid) == self.folder
 
     def adopt(self) -> None:
         self._helper.send(AdoptSandbox(self.pid, str(self.folder)), (os.dup(self._handle),))
@@ -126,7 +131,7 @@ class MachineSandbox(Sandbox):
 
 async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
     """Make a control group below `parent`, and its guard. Raises LaunchFailed."""
-    folder = parent / f"sandbox-{uuid.uuid4().hex[:12]}"
+    folder = parent / f"{SANDBOX_PREFIX}{uuid.uuid4().hex[:12]}"
 
     def make(helper: Helper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
         os.close(guard_output)

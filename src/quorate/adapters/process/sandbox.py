@@ -63,6 +63,13 @@ class Sandbox:
         # A program that was just started may be missing in the last report of the first process.
         return self._no_process and not self._starting and not self._programs
 
+    def contains(self, pid: int) -> bool:
+        """Return True if a process of the machine runs in this sandbox."""
+        try:
+            return os.path.samefile(f"/proc/{pid}/ns/pid", f"/proc/{self.pid}/ns/pid")  # noqa: PTH121 - Path is slow
+        except OSError:
+            return False
+
     def adopt(self) -> None:
         """Tell the helper about this sandbox. A helper that was started again must be told again."""
         self._helper.send(AdoptSandbox(self.pid), (os.dup(self._handle),))

@@ -16,6 +16,7 @@ from quorate.core.leftovers import found_elsewhere
 from quorate.core.membership.expulsion_limit import allowance
 from quorate.core.reasons import node_name, node_title, proof_sentence
 from quorate.core.unit_control import need_of_stop
+from quorate.core.unmanaged import server_problems, servers_report
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_of
 from quorate.model.shown_text import counted, listed
@@ -84,6 +85,12 @@ def leftover_problems(view: ClusterView) -> list[Problem]:
         )
         for spec, node, words in found_elsewhere(view)
     ]
+
+
+def unmanaged_problems(view: ClusterView) -> list[Problem]:
+    """Return a problem for each server that somebody has started outside the cluster."""
+    nodes = sorted(view.servers.keys() & view.authority.up())
+    return [one for node in nodes for one in server_problems(servers_report(view, node), node_name(view, node))]
 
 
 def fence_problems(view: ClusterView) -> list[Problem]:

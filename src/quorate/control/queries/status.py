@@ -24,6 +24,7 @@ from quorate.control.queries.blocked import (
     proof_problems,
     stalled_problems,
     stop_problems,
+    unmanaged_problems,
 )
 from quorate.control.queries.failures import failure_problems, outage_problems
 from quorate.control.queries.heartbeats import view_heartbeat_intervals
@@ -155,7 +156,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += _quorum_problems(context)
     found += expulsion_limit_problems(context)
     found += ending_problems(view) + stalled_problems(view)
-    found += leftover_problems(view)
+    found += leftover_problems(view) + unmanaged_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
         why = incompatibility(view, node, view.authority.joins[node].record.software)
         if why:

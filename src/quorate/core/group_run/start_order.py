@@ -20,6 +20,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import copy_obstacle
 from quorate.core.decision_time import DecisionTime, FutureTimes
 from quorate.core.unit_control import uncontrolled_unit, units_of
+from quorate.core.unmanaged import unmanaged_obstacle
 from quorate.model.base import LocalValue
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import (
@@ -65,7 +66,10 @@ class StartOrder:
         if known is None:
             return None
         now, intent = known.record, self.view.intent(group.id)
-        units = units_of(self.view.resources_of.get(group.id, {}).values())
+        members = self.view.resources_of.get(group.id, {}).values()
+        if (unmanaged := unmanaged_obstacle(self.view, now.owner, members)) is not None:
+            return StartWait(unmanaged)
+        units = units_of(members)
         if units and (uncontrolled := uncontrolled_unit(self.view, now, units)) is not None:
             return StartWait(uncontrolled)
         if not intent.ignore_start_order and (lacking := copy_obstacle(self.view, group, now.owner)) is not None:

@@ -496,6 +496,16 @@ REASONS: Final[Messages] = {
         "the last report of the node: `running` means that the unit still runs there outside of the cluster.",
         remedy="wait up to a minute; if the state stays, stop the unit on this node, and read the log of the node",
     ),
+    "runs_unmanaged": Message(
+        "{detail:SERVER} runs on {node} outside the cluster, with the data of resource {subject:RESOURCE}",
+        cause="A second server could destroy the data, or accept other changes than the first one.",
+        remedy="stop this server; quorate status shows the command",
+    ),
+    "machine_not_checked": Message(
+        "{node} has not confirmed yet that the virtual machine of resource {subject:RESOURCE} is off there",
+        cause="A virtual machine that runs twice destroys its disks. So every node that is up looks for it first.",
+        remedy="wait up to a minute; if the state stays, restart Quorate on this node",
+    ),
     "waits_for_global_set": Message(
         "the global group set {subject:SET} must be ready first",
         cause="All groups outside a global group set wait for that set, at most for `group_dependency_timeout_s`.",

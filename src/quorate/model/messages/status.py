@@ -385,6 +385,18 @@ PROBLEMS: Final[Messages] = {
         "at boot.",
         remedy="stop the service on {node}, and disable its unit there; this warning ends within a minute",
     ),
+    "unmanaged_server_runs": Message(
+        "{server:SERVER} runs on {node} outside the cluster, with the data of resource {resource}",
+        cause="A person or a systemd unit has started it. The cluster starts no second server with these data. It "
+        "leaves this one alone during maintenance, while the resource is stopped, and before it has adopted the data.",
+        remedy="when your work is done, stop it on {node}: {command:COMMAND}",
+    ),
+    "unmanaged_server_stopped": Message(
+        "{node} has stopped {server:SERVER}, which ran outside the cluster with the data of resource {resource}",
+        cause="A person or a systemd unit had started it. Such a server would keep running after a failover. This "
+        "warning ends after 10 minutes.",
+        remedy="if a unit has started it, disable the unit. For a restart, use: quorate resource restart {resource!q}",
+    ),
     "unit_requires_proof": Message(
         "{unit:UNIT} requires the proof 'watchdog', because it {reason:REASON}",
         cause="To kill the processes of this unit does not end it. Only its stop commands do, and a node that has "

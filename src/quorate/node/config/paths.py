@@ -66,6 +66,8 @@ class FilePaths:
         """The folder with this node's copies of the registered resource types."""
         self.start_notes: Final = self.state / "started"
         """The folder with a note for each resource of an OCF agent that was started here, and not stopped again."""
+        self.watched_servers: Final = self.state / "servers.json"
+        """The servers that must not run outside the cluster, for a node that boots without a majority."""
         self.quorum_seen: Final = self.state / "quorum.json"
         """The position in the log of the quorum resource's member, as this node last saw it."""
         self.light_note: Final = self.state / "light-witness.json"

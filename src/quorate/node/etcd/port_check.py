@@ -6,7 +6,7 @@ has started a moment ago. So the result of a check counts only if two checks in 
 
 from __future__ import annotations
 
-from quorate.adapters.process.listening import listening_program
+from quorate.files.listening import listening_program
 from quorate.node.context import NodeContext
 from quorate.runtime.threads import in_thread
 

@@ -53,6 +53,7 @@ from quorate.node.tasks.read_position import ReadPositionTask
 from quorate.node.tasks.retention import RetentionTask
 from quorate.node.tasks.type_reports import TypeReportTask
 from quorate.node.tasks.unit_control import UnitControlTask
+from quorate.node.tasks.unmanaged_servers import UnmanagedServerTask
 from quorate.ports.store import StoreUnavailable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import Pool, in_thread
@@ -90,6 +91,7 @@ class BackgroundTasks:
         self.evictions = EvictionTask(context)
         self.networks = NetworkTask(context)
         self.units = UnitControlTask(context)
+        self.servers = UnmanagedServerTask(context, os.getppid())
         self.checks = CheckTask(context)
         self.types = TypeReportTask(context, lambda: api.types, lambda: self.leftovers.found)
         self.leftovers: LeftoverTask = LeftoverTask(
@@ -164,7 +166,7 @@ class BackgroundTasks:
         """Tell the tasks about changes of the database. `batch` is None if the whole database was read again."""
         changed = None if batch is None else [change.key for change in batch.changes]
         contained = self._context.supervisor.contained
-        for task in (self.units, self.types, self.leftovers, self.cluster_certificate):
+        for task in (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate):
             task.wake.changed(batch)
         with contained("networks"):
             self.networks.changed(batch)
@@ -185,6 +187,8 @@ class BackgroundTasks:
             "fencing": self.fencing.run,
             "checkpoints": self.checkpoints.run,
             "unit control": self.units.run,
+            "unmanaged servers": self.servers.run,
+            "report of servers": self.servers.publish,
             "checks": self.checks.run,
             "leftovers": self.leftovers.run,
             "member age": self.member_age.run,
@@ -195,6 +199,7 @@ class BackgroundTasks:
         others: dict[str, Callable[[], Awaitable[None]]] = {
             "networks": self.networks.run,
             "resource types": self.types.run,
+            "list of servers": self.servers.save,
             "compaction": self.compaction.run,
             "disk space": self.disk_space.run,
             "peer reachability": self.peer_reachability.run,

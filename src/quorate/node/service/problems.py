@@ -63,6 +63,7 @@ class NodeProblems(LocalValue):
         return (
             *replaced_node_problems(self.context),
             *background.compaction.problems,
+            *background.servers.problems(),
             *background.peer_reachability.problems(),
             *(problem for problem in found if problem is not None),
         )

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.listening import listening_program
+from quorate.files.listening import listening_program
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import StorageKind
 from quorate.node.config.paths import FilePaths

@@ -95,6 +95,10 @@ class HostedSandbox(Sandbox):
         return self._sandbox.running and not self._sandbox.is_empty
 
     @override
+    def contains(self, pid: int) -> bool:
+        return self._sandbox.contains(pid)
+
+    @override
     async def call(self, program: Program, *, limit_ms: int) -> CallEnd:
         return await self._call(self._sandbox, program, limit_ms)
 

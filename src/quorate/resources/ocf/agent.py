@@ -191,7 +191,9 @@ class OcfAgent(SandboxedService):
         require("start", start)
         assert self._sandbox is not None
         self._left_processes = self._sandbox.running
-        return await self._call("monitor")
+        monitor = await self._call("monitor")
+        await self._daemons.check(self._sandbox)
+        return monitor
 
     @override
     async def offline(self) -> None:
@@ -256,6 +258,7 @@ class OcfAgent(SandboxedService):
         self._degraded = end.exit_code in DEGRADED
         if end.exit_code not in self._expected:
             raise ResourceFailed(failure_text("monitor", end))
+        await self._daemons.check(self._sandbox)
         return True
 
     async def _call(self, action: str, depth: int = 0, *, is_probe: bool = False) -> CallEnd:

@@ -15,7 +15,7 @@ from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
-from quorate.resources.postgresql.server import REMOVE_OLD_LOCK, STANDBY_MARK, Server
+from quorate.resources.postgresql.server import REQUIRE_NO_LOCK, STANDBY_MARK, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
 from quorate.resources.postgresql.slots import FAILOVER_SLOTS, create_slot
 from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_PROGRESS, IS_PRIMARY, TABLESPACES
@@ -39,12 +39,10 @@ for folder; do
     [ -d "$folder" ] || readlink "$data"/pg_tblspc/* | grep -qxF -- "$folder" || mkdir -p -m 700 "$folder" || exit
 done"""
 """Creates the folders of new tablespaces. If the folder of a known one is missing, a disk is probably not mounted."""
-BEFORE_REWIND: Final = f"""data=$1 own=$2
-{REMOVE_OLD_LOCK}
-rm -f "$data/standby.signal" """
-"""After a crash, pg_rewind starts a server. Each of the two files would prevent that."""
+REMOVE_FILES: Final = f"""data=$1; shift
+{REQUIRE_NO_LOCK}
+cd "$data" && rm -f "$@" """
 RECOVER: Final = f"""data=$1 own=$2
-{REMOVE_OLD_LOCK}
 "$3" --single -D "$data" -c config_file="$own/{MAIN}" postgres </dev/null"""
 """Lets PostgreSQL read its log to the end, and write a checkpoint."""
 
@@ -186,7 +184,7 @@ class Copies:
         folders = await self._folders.begin_copy(self._server.settings, tablespaces)
         reason = await self._rewind(source) if found.usable else "there was no usable copy"
         if reason and self._server.settings.copy_from_backup:
-            await self._run("restoring a backup", "/bin/sh", "-c", EMPTY, "sh", *folders)
+            await self._empty("restoring a backup", folders)
             reason = "" if await from_backup() else reason
         if reason:
             self._context.log(f"getting a full copy from {primary.node}: {reason}")
@@ -202,7 +200,7 @@ class Copies:
     async def _rewind(self, source: str) -> str:
         """Copy the differences. Return why that is not possible, or an empty text."""
         settings, file = self._server.settings, str(self._folders.run / MAIN)
-        await self._server.run("/bin/sh", "-c", BEFORE_REWIND, "sh", settings.data_folder, str(self._folders.run))
+        await self._unlock("standby.signal")  # after a crash, pg_rewind starts a server
         if not (await self._server.control_data()).has_checkpoint:
             await self._recover()  # pg_rewind would look for the differences in an earlier generation
         words = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
@@ -216,12 +214,22 @@ class Copies:
 
     async def end_standby(self) -> None:
         """Let the data of a former standby be those of a primary. The server is stopped. Raise ResourceFailed."""
-        folder = self._server.settings.data_folder
-        await self._server.run("/bin/rm", "-f", f"{folder}/{STANDBY_MARK}", f"{folder}/standby.signal")
+        await self._unlock(STANDBY_MARK, "standby.signal")
         end = await self._recover()
         self.progress = ""
         if end.exit_code != 0:
             raise ResourceFailed(f"the database of a former replica cannot be used: {end.text}")
+
+    async def _unlock(self, *files: str) -> None:
+        """Remove an old lock and these files from the data folder. Raise ResourceProblem if a server runs there."""
+        await self._server.remove_old_lock()
+        end = await self._server.run("/bin/sh", "-c", REMOVE_FILES, "sh", self._server.settings.data_folder, *files)
+        if end.exit_code != 0:
+            raise ResourceFailed(end.text)
+
+    async def _empty(self, detail: str, folders: tuple[str, ...]) -> None:
+        await self._server.require_unused(self._server.settings)  # such a server can be why pg_rewind has failed
+        await self._run(detail, "/bin/sh", "-c", EMPTY, "sh", *folders)
 
     async def _recover(self) -> CallEnd:
         folders = (self._server.settings.data_folder, str(self._folders.run))
@@ -229,7 +237,7 @@ class Copies:
 
     async def _copy(self, primary: Replica, source: str, folders: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings
-        await self._run(detail, "/bin/sh", "-c", EMPTY, "sh", *folders)
+        await self._empty(detail, folders)
         log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
         words = ("--pgdata", settings.data_folder, *log, "--checkpoint", "fast", "--no-password", "--dbname", source)
         watch = start_task(self._watch_copy(primary, detail), "progress of a copy")

@@ -39,7 +39,7 @@ from quorate.resources.postgresql.members import Members
 from quorate.resources.postgresql.new_database import create_database
 from quorate.resources.postgresql.older_copy import check_recovered, older_copy
 from quorate.resources.postgresql.programs import NoPrograms, find_programs
-from quorate.resources.postgresql.server import STANDBY_MARK, TELLS_TIMELINE, Server
+from quorate.resources.postgresql.server import STANDBY_MARK, TELLS_TIMELINE, Server, ports_of
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.postgresql.slots import Slots
@@ -84,7 +84,11 @@ class Postgresql(ReplicatedType):
             )
         server = programs / "postgres"
         values = await check_values(settings, server)
-        return *check_program("program_folder", str(server), settings.user), *values
+        return (
+            *check_program("program_folder", str(server), settings.user),
+            await ports_of(settings).node_check(),
+            *values,
+        )
 
     @override
     async def open(self) -> None:
@@ -144,6 +148,7 @@ class Postgresql(ReplicatedType):
         """Create an empty database, or use the one that exists in the data folder."""
         await self.terminate()
         settings = await self._renew_settings()
+        await self._server.require_unused(settings)
         if (await self._folders.look(settings)).has_diverged:  # a person has chosen these data
             await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARK}")
         if not (await self._folders.look(settings)).usable:
@@ -165,6 +170,8 @@ class Postgresql(ReplicatedType):
         self._disk.end_leaving()
         await self.offline()
         settings = self._server.settings = self.read_settings(Settings)
+        for folder in {settings.data_folder, adoption.folder}:
+            await self._server.require_unused(settings, folder)
         used = await self._backups.other_data.put_in_place(settings, adoption)
         await self._renew_settings()
         await self.seal()
@@ -192,6 +199,8 @@ class Postgresql(ReplicatedType):
         self._disk.end_leaving()
         await self.offline()
         await self._backups.before_rebuild()
+        await self._server.require_unused(self.read_settings(Settings))
+        await ports_of(self.read_settings(Settings)).require_free()  # otherwise each copy would be in vain
         await self._give_up_former_data(primary)
         settings = await self._renew_settings()
         await self._setting.write()
@@ -258,6 +267,7 @@ class Postgresql(ReplicatedType):
     async def _start_standby(self) -> None:
         """Start the server so that it follows nobody."""
         await self._folders.require_usable(await self._renew_settings())
+        await self._server.require_unused(self._server.settings)  # after `pg_ctl restart`, it reads the same files
         await self._setting.write(readers=True)
         await self._server.start(standby=True)
         self._stands_by, self._is_sealed, self._sealed_at = True, True, None
@@ -308,6 +318,7 @@ class Postgresql(ReplicatedType):
                 return
         self._misses_data = not (await self._folders.look(self._server.settings)).usable
         if not self._misses_data:
+            await self._server.require_unused(self._server.settings)
             # A stopped server receives no changes. Start it only if its position cannot be read otherwise.
             self._sealed_at = await self._stopped_position()
             if self._sealed_at is None:
@@ -409,7 +420,7 @@ class Postgresql(ReplicatedType):
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
         await self._disk.before_start()
-        if not self._stands_by or self._has_other_port:
+        if not self._stands_by or self._has_other_port or await self._server.listening_fault():
             await self.offline()
         former = await self._sealed_generation() if self._server.running else await self._start_as(promotion)
         try:
@@ -436,6 +447,7 @@ class Postgresql(ReplicatedType):
         Return the generation of its data.
         """
         await self._folders.require_usable(await self._renew_settings())
+        await self._server.require_unused(self._server.settings)
         control = await self._server.control_data()
         if control.position is not None and control.position.order < promotion.reached:
             raise older_copy(self._server)
@@ -590,6 +602,8 @@ class Postgresql(ReplicatedType):
             raise ResourceFailed(f"the data in {self._server.settings.data_folder} are missing")
         if not await self._server.accepts_clients(THOROUGH_LIMIT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
+        if fault := await self._server.listening_fault():
+            raise ResourceFailed(fault)
         try:
             counted = await self._server.query(statements.COUNTED_REPLICAS)
         except QueryFailed as problem:

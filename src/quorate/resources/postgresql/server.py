@@ -1,8 +1,7 @@
 """Runs one PostgreSQL server, and the programs that belong to it, in one sandbox.
 
 PostgreSQL writes its process id into the data folder, and does not start if another process has this id. After a crash,
-that can be any process. So the file is removed first (`REMOVE_OLD_LOCK`). A server that somebody else has started still
-prevents the start.
+that can be any process. So the file is removed first, but only if no server works in the folder (decision 0298).
 """
 
 from __future__ import annotations
@@ -17,6 +16,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final, Literal
 
+from quorate.resources.existing_data import require_no_server
 from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, fixed_values, local_connection
 from quorate.resources.postgresql.manifest import Settings
@@ -25,6 +25,8 @@ from quorate.resources.postgresql.positions import LIMITS, ControlData, read_con
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_LIMIT
 from quorate.resources.postgresql.tls import ALL_AUTHORITIES, AUTHORITIES, files_of_administrator, server_values
+from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
+from quorate.resources.server_processes import ServerKey
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
@@ -44,21 +46,14 @@ STANDBY_MARK: Final = "quorate.standby"
 file `standby.signal`. So the mark alone says that the data have changes that no primary of the cluster has made."""
 USUAL_SOCKETS: Final = "/run/postgresql"
 """The folder in which psql and other programs look for the socket, on Debian and on RHEL."""
-REMOVE_OLD_LOCK: Final = """is_used() {
-    for place in /proc/[0-9]*/cwd; do [ "$place" -ef "$data" ] && return; done
-}
-lock=$data/postmaster.pid
-[ ! -e "$lock" ] || case $(sed -n 5p "$lock")/ in "$own"/*) rm "$lock";; /) is_used || rm "$lock"; esac"""
-"""Removes the lock file from the folder `$data`, unless the file can belong to a server that runs.
-
-Its fifth line has the folder of the socket. If that is in `$own`, the server was ours, and has certainly ended. The
-line is empty at the beginning of each start, and for a server without a socket. Then the file is old if no process
-works in the data folder.
-"""
+LOCK_VERSION: Final = 'stat -c "%i %.9Z" "$1/postmaster.pid" 2>/dev/null'
+REMOVE_OLD_LOCK: Final = f'[ "$({LOCK_VERSION})" != "$2" ] || rm "$1/postmaster.pid"'
+"""Removes the lock file, unless a new server has replaced it since the search for servers."""
+REQUIRE_NO_LOCK: Final = '[ ! -e "$data/postmaster.pid" ] || { echo "another server has locked $data"; exit 1; }'
 START: Final = f"""data=$1 own=$2 standby=$3 filter=$4 decided=$5 socket=.s.PGSQL.$6; shift 6
 usual={USUAL_SOCKETS}/$socket # a link needs no lock file, and never replaces the socket of another server
 if [ -L $usual ] || [ ! -e $usual ]; then ln -sfn "$own/{SOCKET_FOLDER}/$socket" $usual 2>/dev/null; fi
-{REMOVE_OLD_LOCK}
+{REQUIRE_NO_LOCK}
 cd "$data" || exit
 rm -f "$own"/{SOCKET_FOLDER}/.s.PGSQL.*.lock # it has a process id, too
 if [ "$standby" ]; then touch standby.signal {STANDBY_MARK}; fi
@@ -156,6 +151,8 @@ class Server:
         self._killed: asyncio.Task[None] | None = None
         """Waits for the end of the processes that were killed last."""
         self._killed_s = 0.0
+        self._ports = ServerPorts()
+        self._start_fault = ""
         self._runs = False
         self._ended = asyncio.Event()
         self._sessions: dict[str, Session] = {}
@@ -177,6 +174,12 @@ class Server:
 
     async def start(self, *, standby: bool) -> None:
         """Start the server, and return at once. With `standby`, it changes nothing until it is promoted."""
+        await self.kill()
+        self._ports, self._start_fault = ports_of(self.settings), ""
+        try:
+            await self._ports.require_free()
+        finally:  # if a server with our data has the port, that error counts: it is no reason for a failover
+            await self.remove_old_lock()
         self._limits, self.raised_limits = await self._standby_limits() if standby else ({}, {})
         await self.join_authorities()
         await self.kill()
@@ -203,6 +206,27 @@ class Server:
         self.start_result = "" if self._runs else "ended"
         if end.output.strip():
             self._context.log(end.text)
+
+    async def require_unused(self, settings: Settings, folder: str = "") -> None:
+        """Raise CannotComeOnlineHere if any server runs in the data folder, or in `folder`. This one is stopped."""
+        await self._require_killed()
+        await require_no_server(ServerKey("postgresql", folder or settings.data_folder, settings.user))
+
+    async def remove_old_lock(self) -> None:
+        """Remove the lock file of a server that has crashed. Raise CannotComeOnlineHere if a server runs.
+
+        A server enters its folder before it writes the file. So the search finds the author of an older file.
+        """
+        folder = self.settings.data_folder
+        lock = await self.run("/bin/sh", "-c", LOCK_VERSION, "sh", folder)
+        await self.require_unused(self.settings)
+        if lock.exit_code == 0:
+            await self.run("/bin/sh", "-c", REMOVE_OLD_LOCK, "sh", folder, lock.output.strip())
+
+    async def listening_fault(self) -> str:
+        """Return at which address the server does not listen, or an empty text. PostgreSQL is content with one."""
+        fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
+        return fault and f"PostgreSQL {fault}"
 
     async def join_authorities(self) -> None:
         """Add the administrator's authorities for clients, if any, to those of the resource. Raise ResourceFailed."""
@@ -252,7 +276,7 @@ class Server:
         """Return the reason that the ended server gave during its start, or where its messages are."""
         end = await self.run("/usr/bin/tail", "--lines", "100", str(self._folder / START_MESSAGES))
         await self.kill()
-        return _reason_in(end.output) or "its messages are in the cluster log"
+        return self._start_fault or _reason_in(end.output) or "its messages are in the cluster log"
 
     async def misses_log(self) -> bool:
         """Return True if a standby that is not ready asks again and again for WAL that its primary has removed."""
@@ -287,10 +311,23 @@ class Server:
         session = self._sessions.get(kind)
         if session is None or not session.is_open:
             source = f"{local_connection(self.settings, str(self._folder))} {kind}"
-            session = self._sessions[kind] = await Session.open(source)
+            session = self._sessions[kind] = await self._open_session(source)
             self.start_result = "answered"
             if not kind:
                 await session.ask(NO_TRANSACTION_LIMIT)
+        return session
+
+    async def _open_session(self, source: str) -> Session:
+        """Connect to this server. After `pg_ctl restart`, another one has the same socket."""
+        if not self._runs:
+            raise QueryFailed("the server does not run")
+        with contextlib.ExitStack() as unless_returned:
+            session = unless_returned.enter_context(contextlib.closing(await Session.open(source)))
+            if self.start_result != "answered" and (fault := await self.listening_fault()):
+                self._start_fault = fault
+                await self.kill()
+                raise QueryFailed(fault)
+            unless_returned.pop_all()
         return session
 
     def disconnect(self, *kinds: str) -> None:
@@ -381,9 +418,12 @@ class Server:
             await asyncio.wait({self._killed}, timeout=max(0.0, self._killed_s + KILL_LIMIT_S - running_time_s()))
         return self._killed is None or self._killed.done()
 
-    async def _call(self, program: Program, limit_ms: int) -> CallEnd:
+    async def _require_killed(self) -> None:
         if not await self._wait_for_killed():
             raise CannotComeOnlineHere("processes of PostgreSQL cannot end, because they wait for a disk that hangs")
+
+    async def _call(self, program: Program, limit_ms: int) -> CallEnd:
+        await self._require_killed()
         try:
             if self._sandbox is None:
                 self._sandbox = await self._context.processes.open_sandbox(self._on_empty, sees_machine=True)
@@ -396,6 +436,12 @@ class Server:
         if self._runs:
             self._runs, self.start_result = False, self.start_result or "ended"
             self._on_end()
+
+
+def ports_of(settings: Settings) -> ServerPorts:
+    """Return where the server must listen."""
+    hosts = [word.strip(' "') for entry in settings.listen_addresses for word in entry.split(",")]
+    return ServerPorts((ALL_IPV4, ALL_IPV6) if "*" in hosts else hosts, settings.port)
 
 
 async def accepts_clients(socket_path: str, user: str, limit_s: float) -> bool:

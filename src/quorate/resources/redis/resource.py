@@ -23,7 +23,7 @@ from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.redis.changeover import Changeover
 from quorate.resources.redis.manifest import MANIFEST, Settings
-from quorate.resources.redis.server import NO_STATE, NoAnswer, Server
+from quorate.resources.redis.server import NO_STATE, NoAnswer, Server, ports_of
 from quorate.resources.redis.state import RedisState
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
@@ -42,9 +42,10 @@ class Redis(ReplicatedType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has Redis or Valkey, and its user."""
+        """Check if this node has Redis or Valkey, its user, and free ports."""
         program = next(filter(shutil.which, ("redis-server", "valkey-server")), "redis-server")
-        return check_program("type", program, self.read_settings(Settings).user)
+        settings = self.read_settings(Settings)
+        return *check_program("type", program, settings.user), await ports_of(settings).node_check()
 
     @override
     async def open(self) -> None:
@@ -312,7 +313,7 @@ class Redis(ReplicatedType):
         promotion = self.promotion
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
-        if await self._is_outdated():
+        if await self._is_outdated() or await self._server.listening_fault():
             await self.offline()
         await self.seal()
         state = await self._server.state() if self._server.running else None
@@ -371,6 +372,8 @@ class Redis(ReplicatedType):
         if not self._server.running:
             return False
         await self._send("PING")
+        if fault := await self._server.listening_fault():
+            raise ResourceFailed(fault)
         return True
 
     async def _start(self) -> None:

@@ -8,11 +8,14 @@ import secrets
 from collections.abc import Callable
 from typing import Final
 
+from quorate.resources.existing_data import require_no_server
 from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.packages import install_step
 from quorate.resources.redis.access import CLUSTER_USER, REPLICA_USER, REPLICATION, KeyFiles, password_rules, user_lines
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.state import DETAILS, READ, RedisState, lost_state, read_state
+from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
+from quorate.resources.server_processes import REDIS_IDENTITY, ServerKey
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context, ResourceFailed
@@ -32,10 +35,8 @@ NO_STATE: Final = "Function not found"
 """A part of the refusal of a server whose data have no identity."""
 FOREIGN_STATE: Final = "script with write flag"
 """Redis has these words in its error if a client has replaced the cluster's function with one that may write."""
-IDENTITY: Final = "appendonlydir/quorate.identity"
-"""The file with the identity of the data, in case the function is lost. It is moved and deleted with the data."""
-NOTE_IDENTITY: Final = f"""cd "$1" && echo "$2" >{IDENTITY}.new && sync {IDENTITY}.new &&
-mv {IDENTITY}.new {IDENTITY} && sync appendonlydir"""
+NOTE_IDENTITY: Final = f"""cd "$1" && echo "$2" >{REDIS_IDENTITY}.new && sync {REDIS_IDENTITY}.new &&
+mv {REDIS_IDENTITY}.new {REDIS_IDENTITY} && sync appendonlydir"""
 NOTE_SECURED: Final = f'cd "$1" && touch {SECURED} && sync .'
 
 HAS_DATA: Final = 'test -e "$1/appendonlydir"'
@@ -101,6 +102,7 @@ class Server:
         self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
+        self._ports = ServerPorts()
         self._runs = False
         self._ended = asyncio.Event()
 
@@ -138,6 +140,11 @@ class Server:
     async def start(self) -> None:
         """Start the server as a replica that follows nobody, and wait until it has read its data."""
         await self.kill()
+        self._ports = ports_of(self.settings)
+        try:
+            await self._ports.require_free()
+        finally:  # if a server with our data has the port, that error counts: it is no reason for a failover
+            await require_no_server(ServerKey("redis", self.settings.data_folder, self.settings.user))
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
         self._known, self._noted = None, ""
         self.is_secured, self.follows_plain = await self._prepare(), False
@@ -151,6 +158,14 @@ class Server:
         self._runs = self._sandbox.running
         self._ended.clear()  # the sandbox was also empty after the preparation
         await wait_with_progress(self._context, "reading the data", self._wait_until_ready())
+        if fault := await self.listening_fault():
+            await self.kill()
+            raise ResourceFailed(fault)
+
+    async def listening_fault(self) -> str:
+        """Return at which address the running server does not listen, or an empty text."""
+        fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
+        return fault and f"Redis {fault}"
 
     async def _prepare(self) -> bool:
         """Check the programs and the data folder. Return True if the data are secured. New data always are."""
@@ -307,7 +322,9 @@ class Server:
         return state
 
     async def _lost_state(self) -> RedisState | None:
-        noted = await self._call(("/bin/sh", "-c", f'head -c 32 "$1/{IDENTITY}"', "sh", self.settings.data_folder))
+        noted = await self._call(
+            ("/bin/sh", "-c", f'head -c 32 "$1/{REDIS_IDENTITY}"', "sh", self.settings.data_folder)
+        )
         return lost_state(await self.send(*DETAILS), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
@@ -383,6 +400,13 @@ class Server:
         if self._runs:
             self._runs = False
             self._on_end()
+
+
+def ports_of(settings: Settings) -> ServerPorts:
+    """Return where the server must listen."""
+    hosts = (word.removeprefix("-") for entry in settings.listen_addresses for word in entry.split())
+    wildcards = {"*": ALL_IPV4, "::*": ALL_IPV6}
+    return ServerPorts((wildcards.get(host, host) for host in hosts), settings.port, settings.tls_port)
 
 
 def _quoted(text: str) -> str:

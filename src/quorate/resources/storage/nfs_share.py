@@ -99,6 +99,7 @@ class NfsShare(SharedFolder):
         "/DBUS|rados|krb5|realm|hostname|register NFS/d; "
         "s/^.* :(WARN|MAJ|CRIT|FATAL) ://p; s/^.*:(NFS Server Now)/\\1/p"
     )
+    is_dual_stack = True
     question = struct.pack(">I", _LAST_FRAGMENT | len(_NULL_CALL)) + _NULL_CALL
 
     @override

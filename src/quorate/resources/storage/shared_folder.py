@@ -22,10 +22,12 @@ from typing import ClassVar, Final
 
 from quorate.files.mounts import mount_of
 from quorate.files.paths import locate_file, write_file
+from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.resources.packages import install_step
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts, bind_error
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
@@ -85,6 +87,8 @@ class SharedFolder(SandboxedService):
     """The commands of `sed` that select the server's messages for the cluster log."""
     question: ClassVar[bytes]
     """A request that every client may send."""
+    is_dual_stack: ClassVar[bool] = False
+    """True if the server has one socket for IPv4 and IPv6."""
     preparation: ClassVar[str] = ""
     """Shell commands that run before the server. They find the path of its configuration in CONFIGURATION."""
 
@@ -101,10 +105,17 @@ class SharedFolder(SandboxedService):
         return {}
 
     @override
+    async def check_node(self) -> tuple[NodeCheck, ...]:
+        """Check that no other program has the port, such as the server of the distribution."""
+        return (await self._wanted_ports().node_check(),)
+
+    @override
     async def online(self) -> None:
         """Start the server. Return when clients can connect to it."""
         await self.terminate()
-        self._require_free_port()
+        self._ports = self._wanted_ports()
+        await self._ports.require_free(". Several shares can have the same port if each has its own `address`")
+        self._require_usable_address()
         configuration = await self._write_configuration()
         command = self._command(configuration)
         program = Program(
@@ -124,7 +135,7 @@ class SharedFolder(SandboxedService):
             raise CannotComeOnlineHere(missing)
         if end.exit_code != 0:
             raise ResourceFailed(f"the server was not started: {end.text}")
-        while not self._listens():
+        while await self._ports.fault(self._sandbox):
             if not self._sandbox.running:
                 raise ResourceFailed("the server ended at once; its messages are in the cluster log")
             await asyncio.sleep(LISTENING_INTERVAL_S)
@@ -151,8 +162,8 @@ class SharedFolder(SandboxedService):
             return False
         if not self._sandbox.running:
             raise ResourceFailed("the server has ended; its messages are in the cluster log")
-        if not self._listens():
-            raise ResourceFailed("the server accepts no connections any more")
+        if fault := await self._ports.fault(self._sandbox):
+            raise ResourceFailed(f"the server {fault}")
         problem = await self._ask()
         if problem and self._can_be_reached():  # the address can be removed at any time
             raise ResourceFailed(f"the server does not answer: {problem}")
@@ -166,33 +177,17 @@ class SharedFolder(SandboxedService):
         properties = self.context.properties
         return str(properties["address"] or "127.0.0.1"), int(str(properties["port"]))
 
-    def _bind(self) -> int:
-        """Try to use the address and port of the server. Return the number of the error, or 0."""
+    def _wanted_ports(self) -> ServerPorts:
         host, port = self._endpoint
-        if not self.context.properties["address"]:
-            host = "0.0.0.0"  # noqa: S104 - nothing listens here
-        with socket.socket(_family(host)) as tried:
-            tried.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                tried.bind((host, port))
-            except OSError as problem:
-                return problem.errno or errno.EINVAL
-        return 0
+        hosts = (host,) if self.context.properties["address"] else (ALL_IPV4, ALL_IPV6)
+        return ServerPorts(hosts, port, dual_stack=self.is_dual_stack)
 
-    def _listens(self) -> bool:
-        return self._bind() == errno.EADDRINUSE
-
-    def _require_free_port(self) -> None:
+    def _require_usable_address(self) -> None:
         """Raise CannotComeOnlineHere if the server could not wait for clients."""
         host, port = self._endpoint
-        match self._bind():
+        match bind_error(host if self.context.properties["address"] else ALL_IPV4, port):
             case 0:
                 return
-            case errno.EADDRINUSE:
-                raise CannotComeOnlineHere(
-                    f"another program of this node uses port {port}; stop it, or set another port. Several shares can "
-                    "have the same port if each has its own `address`"
-                )
             case errno.EADDRNOTAVAIL:
                 version = "ipv6" if ":" in host else "ipv4"
                 raise CannotComeOnlineHere(

@@ -23,12 +23,14 @@ from quorate.core.group_run.start_order import StartOrder
 from quorate.core.group_run.withdrawal import entries_of, withdrawal_of
 from quorate.core.placement.choose import place
 from quorate.core.unit_control import uncontrolled_unit, units_of
+from quorate.core.unmanaged import unmanaged_obstacle
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.model.resources.workload import (
     CORE_GROUP,
     NO_FLAGS,
+    STOPPED_STATES,
     Assignment,
     GroupFact,
     ResourceFlags,
@@ -155,6 +157,10 @@ class GroupOwner:
         # A unit that is added to a running group can still run on other nodes, too.
         stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
         may_start = may_start and uncontrolled_unit(self._view, assignment, units_of(stopped)) is None
+        idle = (
+            spec for r, spec in members.items() if r not in run.resources or run.resources[r].state in STOPPED_STATES
+        )
+        may_start = may_start and unmanaged_obstacle(self._view, self.node, idle) is None
         commands, fact, due = run.step(
             now,
             assignment,

@@ -1,0 +1,95 @@
+"""Decide what happens if somebody starts the server of a resource outside the cluster (decision 0298)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final, Literal
+
+from quorate.core.cluster_view import ClusterView
+from quorate.model.problems import Problem, error, warning
+from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersFact
+from quorate.model.resources.workload import FAILED_STATES, Reason, ResourceSpec, should_be_online
+
+FIRST_RELEASE: Final = 4
+"""Nodes of earlier releases report nothing."""
+
+Action = Literal["own", "undecided", "report", "stop"]
+
+
+def servers_report(view: ClusterView, node: int) -> ServersFact:
+    """Return the report of the current incarnation of a node."""
+    known, member = view.servers.get(node), view.authority.members.get(node)
+    if known is None or member is None or known.record.incarnation != member.record.incarnation:
+        return ServersFact()
+    return known.record
+
+
+def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
+    """Return why one of these resources must not start: it runs outside the cluster, or a node has not looked yet."""
+    for spec in members:
+        is_machine = spec.type == MACHINE_TYPE
+        if not (is_machine or view.servers) or not should_be_online(spec, view.intent(spec.group)):
+            continue
+        # The owner of a virtual machine handles it as `already_running_action` says.
+        nodes = view.authority.up().keys() - {owner} if is_machine else _reporting(view, spec.id)
+        for node in sorted(nodes):
+            report, software = servers_report(view, node), view.software.get(node)
+            if (found := report.running.get(spec.id)) is not None and found.is_rival:
+                return Reason(code="runs_unmanaged", node=node, subject=spec.name, detail=found.what)
+            can_report = software is not None and software.record.release >= FIRST_RELEASE
+            if is_machine and can_report and report.guarded.get(spec.id) != spec.properties.get("domain"):
+                return Reason(code="machine_not_checked", node=node, subject=spec.name)
+    return None
+
+
+def _reporting(view: ClusterView, resource: str) -> set[int]:
+    return {n for n, known in view.servers.items() if resource in known.record.running and n in view.authority.up()}
+
+
+def machine_action(
+    view: ClusterView, resource: str, node: int, *, may_stop: bool, has_lease: bool, is_guarded: bool
+) -> Action:
+    """Return what a node does with a virtual machine that runs there. libvirt starts all, also those of the cluster.
+
+    A machine that ran before the node began to guard it may be the only one. So only the lack of a lease stops it.
+    """
+    if not has_lease:
+        return "stop" if may_stop else "report"
+    spec = view.resources.get(resource)
+    now = view.assignments.get(spec.record.group) if spec is not None else None
+    if spec is None or now is None:
+        return "undecided"
+    if now.record.owner != node:
+        return "stop" if may_stop and is_guarded else "report"
+    fact = view.fact(now.record)
+    state = fact.resources[resource].state if fact is not None and resource in fact.resources else None
+    if state in FAILED_STATES or (state == "offline" and not may_stop):
+        return "report"
+    return "own" if state == "online" else "undecided"
+
+
+def server_problems(report: ServersFact, node: str) -> list[Problem]:
+    """Return a problem for each server in the report of the node with this name."""
+    running = (
+        error(
+            "unmanaged_server_runs",
+            where=f"resource.{one.resource}",
+            resource=one.resource,
+            node=node,
+            server=one.what,
+            command=one.command,
+        )
+        for one in report.running.values()
+    )
+    stopped = (
+        warning(
+            "unmanaged_server_stopped",
+            where=f"resource.{one.resource}",
+            resource=one.resource,
+            node=node,
+            server=one.what,
+        )
+        for resource, one in report.stopped.items()
+        if resource not in report.running
+    )
+    return [*running, *stopped]

@@ -1,0 +1,77 @@
+"""Find out which program listens on a TCP port of this machine.
+
+Every user can see that a port is in use. Only a user who may look at the process that uses the port can see its name.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import itertools
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from quorate.files.control_groups import control_group_of
+from quorate.model.shown_text import printable_text
+
+Address = ipaddress.IPv4Address | ipaddress.IPv6Address
+
+_LISTEN_STATE: Final = "0A"
+_WORD_BYTES: Final = 4
+
+
+def listeners(port: int) -> dict[str, Address]:
+    """Return the address of each socket that listens on a port, by its name in /proc/PID/fd."""
+    found = {}
+    for table in ("tcp", "tcp6"):
+        with contextlib.suppress(FileNotFoundError), Path(f"/proc/net/{table}").open() as lines:  # no IPv6
+            next(lines)
+            # The kernel lists listening sockets first. A busy server has thousands of others.
+            for fields in itertools.takewhile(lambda fields: fields[3] == _LISTEN_STATE, map(str.split, lines)):
+                host, _, number = fields[1].partition(":")
+                if int(number, 16) == port:
+                    found[f"socket:[{fields[9]}]"] = _address(host)
+    return found
+
+
+def _address(host: str) -> Address:
+    raw = bytes.fromhex(host)
+    found = ipaddress.ip_address(b"".join(raw[at : at + _WORD_BYTES][::-1] for at in range(0, len(raw), _WORD_BYTES)))
+    return getattr(found, "ipv4_mapped", None) or found
+
+
+def listening_program(address: str, port: int) -> str:
+    """Return the process that keeps others from listening at an address. Return an empty text if there is none."""
+    wanted = ipaddress.ip_address(address)
+    for name, found in sorted(listeners(port).items(), key=lambda entry: entry[1].version != wanted.version):
+        if found.is_unspecified or wanted.is_unspecified or found == wanted:
+            return _owner(name) or "another program"
+    return ""
+
+
+def _owner(socket: str) -> str:
+    """Return name, number and unit of the process that has a socket, or an empty text if it cannot be seen."""
+    for pid in process_ids():
+        if socket in open_files(pid):
+            with contextlib.suppress(OSError):  # the process ended a moment ago
+                name = Path(f"/proc/{pid}/comm").read_bytes().decode(errors="replace").strip()
+                group = control_group_of(pid)
+                is_unit = group.startswith("/system.slice/") and group.endswith(".service")
+                unit = f" of {Path(group).name}" if is_unit and group != control_group_of() else ""
+                return printable_text(f"{name} (process {pid}{unit})")
+    return ""
+
+
+def process_ids() -> list[int]:
+    """Return the ids of all processes of this machine."""
+    return [int(name) for name in os.listdir("/proc") if name.isdigit()]  # noqa: PTH208 - Path is slow
+
+
+def open_files(pid: int) -> Iterator[str]:
+    """Yield the open files of a process. Yield none if the process has ended, or belongs to another user."""
+    with contextlib.suppress(OSError):
+        for entry in Path(f"/proc/{pid}/fd").iterdir():
+            with contextlib.suppress(OSError):  # the file was closed a moment ago
+                yield str(entry.readlink())

@@ -1,0 +1,122 @@
+"""Read what the kernel knows about processes that Quorate may not have started (decision 0298).
+
+A process chooses its name and its arguments. It cannot choose its real user, its parent or its cgroup.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import os
+import signal
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from quorate.files.control_groups import SANDBOX_PREFIX, control_group_of
+
+_LIBC: Final = ctypes.CDLL(None)
+_EXITING: Final = 4
+"""PF_EXITING, in the flags of a process."""
+
+
+@dataclass(frozen=True, slots=True)
+class Process:
+    """One process. `start_ticks` tells it from a later one with the same id. Its methods raise OSError."""
+
+    pid: int
+    start_ticks: int
+    parent: int
+    user: int
+    """The real user, which a setuid program does not change."""
+    group: int
+    name: str
+    is_dying: bool
+    """True if the process never runs its program again. It may still wait for a disk."""
+
+    def executable(self) -> str:
+        """Return the file name of the executable, also if a package has replaced the file."""
+        return Path(f"/proc/{self.pid}/exe").readlink().name.removesuffix(" (deleted)")
+
+    def directory(self) -> os.stat_result:
+        """Return the working directory, under whatever path the process sees it."""
+        return Path(f"/proc/{self.pid}/cwd").stat()
+
+    def arguments(self) -> list[str]:
+        """Return the command line. Read it only for a trusted user: a process can forge it, and block the reader."""
+        return os.fsdecode(Path(f"/proc/{self.pid}/cmdline").read_bytes()).split("\0")
+
+    @contextlib.contextmanager
+    def rights(self) -> Iterator[None]:
+        """Let this thread open files as the user of the process. So it needs no CAP_SYS_PTRACE to look at it."""
+        group, user = _LIBC.setfsgid(self.group), _LIBC.setfsuid(self.user)
+        try:
+            yield
+        finally:
+            _LIBC.setfsuid(user)
+            _LIBC.setfsgid(group)
+
+
+def read_process(pid: int) -> Process | None:
+    """Return a process, or None if it has exited."""
+    try:
+        head, _, tail = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")
+        status = dict(line.partition(b":")[::2] for line in Path(f"/proc/{pid}/status").read_bytes().split(b"\n"))
+    except (FileNotFoundError, ProcessLookupError, PermissionError):
+        return None
+    fields = tail.split()
+    if fields[0] in b"ZX":
+        return None
+    is_killed = (int(status[b"SigPnd"], 16) | int(status[b"ShdPnd"], 16)) >> (signal.SIGKILL - 1) & 1
+    return Process(
+        pid=pid,
+        start_ticks=int(fields[19]),
+        parent=int(fields[1]),
+        user=int(status[b"Uid"].split()[0]),
+        group=int(status[b"Gid"].split()[0]),
+        name=os.fsdecode(head.partition(b"(")[2]),
+        is_dying=bool(is_killed or int(fields[6]) & _EXITING),
+    )
+
+
+def processes_of(users: Collection[int]) -> Iterator[tuple[int, int, int]]:
+    """Yield id and user of each process with one of these effective users, and a number that a later process lacks."""
+    for name in filter(str.isdigit, os.listdir("/proc") if users else ()):  # noqa: PTH208 - Path is slow
+        try:
+            status = os.stat(f"/proc/{name}")  # noqa: PTH116
+        except OSError:
+            continue
+        if status.st_uid in users:
+            yield int(name), status.st_uid, status.st_ino
+
+
+def is_managed(process: Process, sentinel: int) -> bool | None:
+    """Return True if a process descends from the sentinel, or is in a sandbox of its unit.
+
+    Return None if that cannot be decided now, because a process has just exited.
+    """
+    try:
+        own, group = (PurePosixPath(control_group_of(pid)) for pid in (sentinel, process.pid))
+    except OSError:
+        return None
+    unit = next((one for one in (own, *own.parents) if one.suffix == ".service"), None)
+    if unit is not None and group.is_relative_to(unit) and any(one.startswith(SANDBOX_PREFIX) for one in group.parts):
+        return True
+    while process.parent not in {0, sentinel}:
+        if (parent := read_process(process.parent)) is None:
+            return None
+        process = parent
+    return process.parent == sentinel
+
+
+def send_signal(process: Process, number: int) -> None:
+    """Send a signal to a process, and never to a later one with its id. Raises OSError."""
+    with contextlib.suppress(ProcessLookupError):
+        handle = os.pidfd_open(process.pid)
+        try:
+            now = read_process(process.pid)
+            if now is not None and (now.start_ticks, now.user) == (process.start_ticks, process.user):
+                signal.pidfd_send_signal(handle, number)  # noqa: TID251 - no file has named this process
+        finally:
+            os.close(handle)

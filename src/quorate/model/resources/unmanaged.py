@@ -1,0 +1,32 @@
+"""Defines what each node reports about servers that somebody has started outside the cluster (decision 0298)."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.model.base import Value
+
+MACHINE_TYPE: Final = "virtual_machine"
+
+
+class UnmanagedServer(Value, frozen=True, kw_only=True):
+    """A server that uses the data of a resource, although the cluster has not started it."""
+
+    resource: str
+    """The name of the resource, for a node that cannot read the cluster database."""
+    what: str
+    command: str
+    """The command with which a person stops it."""
+    is_rival: bool = True
+    """False if it is a standby, or has another database. Then the resource may start on other nodes."""
+
+
+class ServersFact(Value, frozen=True, kw_only=True):
+    """The report of one node. The keys are the ids of resources."""
+
+    incarnation: str = ""
+    running: dict[str, UnmanagedServer] = {}
+    stopped: dict[str, UnmanagedServer] = {}
+    """The servers that this node has stopped a short time ago."""
+    guarded: dict[str, str] = {}
+    """The domain of each virtual machine that this node has looked for, and not found, since it should be online."""

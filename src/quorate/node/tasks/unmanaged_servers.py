@@ -1,0 +1,210 @@
+"""Stop and report servers that somebody has started outside the cluster (decision 0298).
+
+The service does this, because resource hosts are frozen on a node without a lease. It keeps its list on the disk,
+because a node can boot without a majority. The search waits neither for this disk nor for the cluster database.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import signal
+from collections.abc import Mapping
+from functools import partial
+from typing import Final
+
+from quorate.core.leftovers import is_in_maintenance
+from quorate.core.unmanaged import Action, machine_action, server_problems, servers_report
+from quorate.files.processes import Process, is_managed, processes_of, read_process, send_signal
+from quorate.model import keys
+from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.problems import Problem
+from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersFact, UnmanagedServer
+from quorate.model.resources.workload import ResourceSpec, should_be_online
+from quorate.node.config.identity import write_file
+from quorate.node.context import NodeContext
+from quorate.node.log import log
+from quorate.node.tasks.reports import Wake, write_report
+from quorate.ports.store import StoreError
+from quorate.resources.postgresql.manifest import MANIFEST as POSTGRESQL
+from quorate.resources.redis.manifest import MANIFEST as REDIS
+from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey, find_server, user_ids
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.threads import in_thread
+from quorate.wire.lease_page import LeaseReader
+
+CHECK_INTERVAL_S: Final = 1.0
+IDLE_INTERVAL_S: Final = 60.0
+PAUSE_S: Final = 0.1
+"""The shortest time between two searches. A server counts if two in a row find it: `postgres -V` does not."""
+GRACE_S: Final = 3.0
+"""The time for a clean stop. It is shorter than the time for which a start waits before the group fails over."""
+SHOWN_S: Final = 600.0
+SEARCH_LIMIT_S: Final = 30.0
+_DEFAULTS: Final = {kind.name: {one.name: one.default for one in kind.properties} for kind in (POSTGRESQL, REDIS)}
+
+
+class Watch(Value, frozen=True, kw_only=True):
+    """What this node last knew about a resource whose server it looks for."""
+
+    name: str
+    key: ServerKey
+    is_wanted: bool
+    may_stop: bool
+    data: str = ""
+    """The identity of the database. Empty before the cluster has adopted or created one."""
+
+    def has_data_of(self, found: FoundServer) -> bool:
+        """Return False if the server has a database that is not, or not yet, that of the resource."""
+        return found.data is None or found.data == self.data != ""
+
+
+class UnmanagedServerTask:
+    """Looks for unmanaged servers every second. `sentinel` is the process id of this node's sentinel."""
+
+    def __init__(self, context: NodeContext, sentinel: int) -> None:
+        self._context, self._sentinel = context, sentinel
+        self.wake = Wake((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_INTERVAL_S)
+        self.report = ServersFact()
+        self._watches: Mapping[str, Watch] = {}
+        self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
+        self._search = DiskWork("the disk of a server", SEARCH_LIMIT_S)
+        self._processes: dict[tuple[int, int, int], Process | None] = {}
+        """The processes that were read already. None stands for one of the cluster."""
+        self._seen = set[str]()
+        self._guarded: dict[str, str] = {}
+        self._stopping: dict[str, tuple[float, UnmanagedServer]] = {}
+        self._stopped: dict[str, tuple[float, UnmanagedServer]] = {}
+
+    async def run(self) -> None:
+        """Look for servers, and stop them. Never returns."""
+        file = self._context.file_paths.watched_servers
+        with contextlib.suppress(FileNotFoundError, Damaged):
+            self._watches = self._watches or decode(await in_thread(file.read_bytes), dict[str, Watch], str(file))
+        while True:
+            is_urgent = await self.step(boot_time_s())
+            await asyncio.sleep(PAUSE_S)
+            if not is_urgent:
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(CHECK_INTERVAL_S - PAUSE_S if self._watches else None):
+                        await self.wake.wait()
+
+    async def step(self, now_s: float) -> bool:
+        """Search once, and act. Return True if the next search must follow at once."""
+        if (watches := self._current_watches()) != self._watches:
+            self._watches = watches
+            self._must_save.set()
+        found, has_lease = await self._search.run(partial(self._find, watches)) if watches else ({}, True)
+        current, running = self._current_watches(), dict[str, UnmanagedServer]()
+        new, self._seen = found.keys() - self._seen, set(found)
+        self._guarded = {
+            resource: watch.key.place
+            for resource, watch in watches.items()
+            if watch.key.type == MACHINE_TYPE and watch.is_wanted
+            if resource not in found or self._guarded.get(resource) == watch.key.place
+        }
+        for resource in found.keys() - new:
+            watch = watches[resource]
+            if current.get(resource) != watch:  # a maintenance may have begun during the search
+                watch = replace(watch, may_stop=False)
+            if (shown := self._handle(resource, watch, found[resource], now_s, has_lease=has_lease)) is not None:
+                running[resource] = shown
+        for resource in self._stopping.keys() - found.keys():
+            self._stopped[resource] = now_s, self._stopping.pop(resource)[1]
+        self._stopped = {r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + SHOWN_S}
+        stopped = {resource: shown for resource, (_, shown) in self._stopped.items()}
+        self.report = ServersFact(running=running, stopped=stopped, guarded=dict(self._guarded))
+        self._must_report.set()
+        return bool(new) or any(now_s < since_s + 2 * GRACE_S for since_s, _ in self._stopping.values())
+
+    def _handle(
+        self, resource: str, watch: Watch, found: FoundServer, now_s: float, *, has_lease: bool
+    ) -> UnmanagedServer | None:
+        """Stop a server if that is allowed. Return it, unless it may be that of the cluster."""
+        action: Action = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
+        if watch.key.type == MACHINE_TYPE:
+            view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
+            action = machine_action(
+                view, resource, node, may_stop=watch.may_stop, has_lease=has_lease, is_guarded=is_guarded
+            )
+        is_rival = watch.has_data_of(found) and not found.is_standby
+        shown = UnmanagedServer(resource=watch.name, what=found.what, command=found.command, is_rival=is_rival)
+        if action == "own" and watch.is_wanted:
+            self._guarded[resource] = watch.key.place
+        elif action == "report":
+            self._guarded.pop(resource, None)
+        elif action == "stop" and resource not in self._stopping:
+            log.warning("unmanaged server", detail=f"{watch.name}: {found.what} runs outside the cluster; stopping it")
+            self._stopping[resource] = now_s, shown
+            send_signal(found.processes[0], found.stop_signal)
+        elif action == "stop" and now_s >= self._stopping[resource][0] + GRACE_S:
+            for process in found.processes:
+                send_signal(process, signal.SIGKILL)
+        return shown if action in {"report", "stop"} else None
+
+    def _current_watches(self) -> Mapping[str, Watch]:
+        view = self._context.view
+        if view.cluster is None:
+            return self._watches
+        specs = (known.record for known in view.stored_resources.values())
+        return {spec.id: self._watch_of(spec) for spec in specs if spec.type in FINDERS}
+
+    def _watch_of(self, spec: ResourceSpec) -> Watch:
+        context, view = self._context, self._context.view
+        known, is_wanted = view.replication.get(spec.id), should_be_online(spec, view.intent(spec.group))
+        # On a node that can never have a replica, a copy of the database is the administrator's own.
+        is_ours = not spec.possible_owners or context.node in spec.possible_owners
+        return Watch(
+            name=view.resource_name(spec),
+            key=ServerKey.of(spec.type, spec.id, _DEFAULTS.get(spec.type, {}) | spec.properties),
+            is_wanted=is_wanted,
+            may_stop=is_wanted and not is_in_maintenance(view, spec, context.node, context.wall_time_s()),
+            data=known.record.data.partition("#")[0] if is_ours and known and not known.record.adoption else "",
+        )
+
+    def _find(self, watches: Mapping[str, Watch]) -> tuple[dict[str, FoundServer], bool]:
+        """Return the servers outside the sandboxes of this node, and whether the node has a lease."""
+        present = set(processes_of(user_ids({watch.key.user for watch in watches.values()})))
+        known = {entry: one for entry, one in self._processes.items() if entry in present}
+        for entry in present - known.keys():
+            process = read_process(entry[0])
+            if process is None or process.is_dying or process.user != entry[1]:
+                continue
+            if (managed := is_managed(process, self._sentinel)) is not None:
+                known[entry] = None if managed else process
+        candidates = list(filter(None, known.values()))
+        found = {r: server for r, watch in watches.items() if (server := find_server(watch.key, candidates))}
+        self._processes = {} if found else known  # no signal relies on an older reading
+        return found, all(watches[resource].key.type != MACHINE_TYPE for resource in found) or self._has_lease()
+
+    def _has_lease(self) -> bool:
+        now_s = boot_time_s()  # before the lease, because this thread can stall in between
+        with contextlib.closing(LeaseReader(self._context.file_paths.lease_page)) as page:
+            return now_s < page.read().lease_until_s
+
+    async def save(self) -> None:
+        """Keep the list of servers on the disk. Never returns."""
+        while True:
+            await self._must_save.wait()
+            await in_thread(write_file, self._context.file_paths.watched_servers, encode(saved := self._watches))
+            if saved == self._watches:
+                self._must_save.clear()
+
+    async def publish(self) -> None:
+        """Keep the report of this node in the cluster database. Never returns."""
+        context = self._context
+        while True:
+            await self._must_report.wait()
+            self._must_report.clear()
+            if context.is_up() and replace(servers_report(context.view, context.node), incarnation="") != self.report:
+                fact = replace(self.report, incarnation=context.membership.incarnation)
+                with contextlib.suppress(StoreError):  # the next search tries it again
+                    await write_report(context, "servers", context.view.servers.get(context.node), fact)
+
+    def problems(self) -> list[Problem]:
+        """Return the problems that the cluster database does not show yet."""
+        context, name = self._context, self._context.own_spec().name
+        is_up = context.node in context.view.authority.up()
+        shown = server_problems(servers_report(context.view, context.node), name) if is_up else []
+        return [one for one in server_problems(self.report, name) if one not in shown]

@@ -1,0 +1,68 @@
+"""Notice that somebody has restarted the daemon of a script or an agent outside its sandbox (decision 0298).
+
+The script then says that the service runs, but the lease would not stop it. An empty sandbox alone proves nothing,
+because some services leave only a helper that exits later.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from typing import Final
+
+from quorate.files.listening import process_ids
+from quorate.files.processes import Process, is_managed, read_process
+from quorate.model.shown_text import printable_text
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
+from quorate.sdk.facilities import Sandbox
+from quorate.sdk.resource_type import ResourceFailed
+
+LOOKS: Final = 3
+"""So many checks note the daemons. A wrapper can execute the real program after the start has returned."""
+OVERLAP_S: Final = 5.0
+"""A new daemon can start so long before the previous one exits."""
+
+
+class OwnDaemons:
+    """Knows the users and executables of the daemons in one sandbox."""
+
+    def __init__(self) -> None:
+        self.outside = ""
+        """The daemon that has replaced them; empty if none has."""
+        self._known = set[tuple[int, str]]()
+        self._looks = 0
+        self._exited_s: float | None = None
+
+    def note_exit(self) -> None:
+        """Note that the sandbox is empty."""
+        if self._known and self._exited_s is None:
+            self._exited_s = boot_time_s()
+
+    async def check(self, sandbox: Sandbox) -> None:
+        """Raise ResourceFailed if the daemon runs outside. Call this after the script has found its service."""
+        if self._exited_s is not None or (sandbox.running and self._looks < LOOKS):
+            await in_thread(self._look, sandbox)
+        if self.outside:
+            raise ResourceFailed(f"somebody has restarted it outside the cluster, as {self.outside}")
+
+    def _look(self, sandbox: Sandbox) -> None:
+        exited_s, self._exited_s = self._exited_s, None
+        inside = (read_process(pid) for pid in process_ids() if sandbox.contains(pid))
+        own = {kind for one in inside if one is not None and (kind := _kind(one)) is not None}
+        self._known, self._looks = self._known | own, self._looks + 1
+        if exited_s is None:
+            return
+        since = (exited_s - OVERLAP_S) * os.sysconf("SC_CLK_TCK")
+        for one in filter(None, map(read_process, process_ids())):
+            is_alike = one.start_ticks >= since and _kind(one) in self._known - own
+            if is_alike and is_managed(one, os.getppid()) is False:
+                self.outside = printable_text(f"{one.name} (process {one.pid})")
+                break
+        self._known = own if sandbox.running else set()
+
+
+def _kind(process: Process) -> tuple[int, str] | None:
+    with contextlib.suppress(OSError):
+        return process.user, process.executable()
+    return None

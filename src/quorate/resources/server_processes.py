@@ -1,0 +1,196 @@
+"""Find the processes that use the data of a resource, whoever has started them (decision 0298).
+
+The service loads this module, too. All functions block.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import pwd
+import re
+import signal
+import sys
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from quorate.files.listening import process_ids
+from quorate.files.paths import read_start
+from quorate.files.processes import Process, processes_of, read_process
+from quorate.model.base import LocalValue, Value
+from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.unmanaged import MACHINE_TYPE
+from quorate.runtime.clock import boot_time_s
+
+REDIS_IDENTITY: Final = "appendonlydir/quorate.identity"
+"""The file with the identity of the data, in case the function is lost. It is moved and deleted with the data."""
+LIBVIRT_FOLDER: Final = Path("/run/libvirt/qemu")
+"""Has the process id and the status of each virtual machine. Only root can write there."""
+MOVED_MARK: Final = "https://quorate.invalid/moved"
+QEMU_USERS: Final = ("root", "libvirt-qemu", "qemu")
+_REDIS: Final = re.compile(r"(redis|valkey)-(server|check-rdb)")
+"""On Debian, redis-server is a link to redis-check-rdb."""
+
+
+class ServerKey(Value, frozen=True):
+    """Identifies the server of a resource. `place` is a data directory, a domain or the name of a container."""
+
+    type: str
+    place: str
+    user: str = ""
+
+    @staticmethod
+    def of(kind: str, resource_id: str, properties: Mapping[str, PropertyValue]) -> ServerKey:
+        """Return the key for a resource with one of the types in `FINDERS`."""
+        if kind == MACHINE_TYPE:
+            return ServerKey(kind, str(properties["domain"]))
+        if kind == "container":
+            return ServerKey(kind, container_name(resource_id), "root")
+        return ServerKey(kind, str(properties["data_folder"]), str(properties["user"]))
+
+
+class FoundServer(LocalValue, kw_only=True):
+    """A running server. `stop_signal` to its first process asks for a clean stop."""
+
+    processes: tuple[Process, ...]
+    title: str
+    stop_signal: signal.Signals = signal.SIGTERM
+    data: str | None = None
+    """The identity of a database; empty if it has none. None for all other servers."""
+    is_standby: bool = False
+    own_command: str = ""
+
+    @property
+    def what(self) -> str:
+        """The server, for people."""
+        return f"{self.title} (process {self.processes[0].pid})"
+
+    @property
+    def command(self) -> str:
+        """The command that stops the server."""
+        return self.own_command or f"kill -{self.stop_signal.name.removeprefix('SIG')} {self.processes[0].pid}"
+
+
+def container_name(resource_id: str) -> str:
+    """Return the name of the container of a resource. Podman refuses the @ in the id of a copy."""
+    return f"quorate-{resource_id.replace('@', '-')}"
+
+
+def user_ids(names: Collection[str]) -> set[int]:
+    """Return the ids of those users that this node has."""
+    found = set()
+    for name in filter(None, names):
+        with contextlib.suppress(KeyError):
+            found.add(pwd.getpwnam(name).pw_uid)
+    return found
+
+
+def find_server(key: ServerKey, candidates: Sequence[Process] | None = None) -> FoundServer | None:
+    """Return the server with this key. Without `candidates`, look at all processes of its user."""
+    with_root = key.type == "redis" and candidates is None  # PostgreSQL refuses to run as root
+    users = user_ids((key.user, "root" if with_root else ""))
+    if candidates is None:
+        candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
+    return FINDERS[key.type](key, [one for one in candidates if one.user in users])
+
+
+def _working_in(folder: str, is_server: Callable[[str], object], candidates: Sequence[Process]) -> tuple[Process, ...]:
+    """Return the processes of a server whose working directory is `folder`, the main process first."""
+
+    def directory(process: Process) -> os.stat_result | None:
+        return process.directory() if is_server(process.executable()) else None
+
+    found = {}
+    for process in candidates:
+        with contextlib.suppress(OSError):  # the process has exited, or there are no data
+            try:
+                used = directory(process)
+            except PermissionError:
+                with process.rights():
+                    used = directory(process)
+            if used is not None and os.path.samestat(used, Path(folder).stat()):
+                found[process.pid] = process
+    return tuple(sorted(found.values(), key=lambda one: (one.parent in found, one.start_ticks)))
+
+
+def _start_of(folder: str | Path, name: str, size: int) -> bytes:
+    try:
+        return read_start(f"{os.path.realpath(folder)}/{name}", size)
+    except OSError:
+        return b""
+
+
+def _postgresql(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
+    if not (found := _working_in(key.place, lambda name: name == "postgres", candidates)):
+        return None
+    identity = _start_of(key.place, "global/pg_control", 8)
+    return FoundServer(
+        processes=found,
+        title="PostgreSQL",
+        stop_signal=signal.SIGINT,
+        data=str(int.from_bytes(identity, sys.byteorder) or ""),
+        is_standby=os.path.lexists(f"{key.place}/standby.signal"),
+    )
+
+
+def _redis(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
+    servers = [one for one in candidates if "-check-" not in one.name]  # the repair tools are the same executable
+    if not (found := _working_in(key.place, _REDIS.fullmatch, servers)):
+        return None
+    identity = _start_of(key.place, REDIS_IDENTITY, 32).decode(errors="replace")
+    return FoundServer(processes=found, title="Redis", data=identity)
+
+
+def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
+    """Find the first process of the container, as the child of root's `conmon`. The others exit with it."""
+    monitors = dict[int, str]()
+    for process in (one for one in candidates if one.name == "conmon"):
+        with contextlib.suppress(OSError, ValueError):
+            words = process.arguments()
+            if (name := words[words.index("-n") + 1]).startswith(key.place) and "--exec-process-spec" not in words:
+                monitors[process.pid] = name
+    children = (one for one in map(read_process, process_ids() if monitors else ()) if one and one.parent in monitors)
+    found = tuple(one for one in children if one.name != "podman" and not one.is_dying)  # podman only cleans up
+    if not found:
+        return None
+    return FoundServer(processes=found, title="the container", own_command=f"podman stop {monitors[found[0].parent]}")
+
+
+def machine_process(domain: str, folder: Path = LIBVIRT_FOLDER) -> Process | None:
+    """Return the QEMU process of a domain. The pid file stays if libvirt does not run, so it is only a hint."""
+    file = folder / f"{domain}.pid"
+    try:
+        process, written_s = read_process(int(file.read_text())), file.stat().st_mtime
+        if process is None:
+            return None
+        booted_s = time.time() - boot_time_s()  # noqa: TID251 - files have wall times
+        is_older = booted_s + process.start_ticks / os.sysconf("SC_CLK_TCK") < written_s + 1
+        if not is_older and process.user not in user_ids(QEMU_USERS):
+            return None
+        return process if any(word.partition(",")[0] == f"guest={domain}" for word in process.arguments()) else None
+    except (OSError, ValueError):
+        return None
+
+
+def find_machine(domain: str, folder: Path = LIBVIRT_FOLDER) -> FoundServer | None:
+    """Return a virtual machine, unless it is the paused target of a live migration by the cluster."""
+    if (process := machine_process(domain, folder)) is None or process.is_dying:
+        return None
+    status = _start_of(folder, f"{domain}.xml", 1 << 22).decode(errors="replace")
+    with contextlib.suppress(OSError):
+        waits = not status or (MOVED_MARK in status and "<domstatus state='running'" not in status)
+        if not (waits and "-incoming" in process.arguments()):
+            command = f"virsh shutdown {domain}"
+            return FoundServer(processes=(process,), title=f"virtual machine {domain}", own_command=command)
+    return None
+
+
+FINDERS: Final[Mapping[str, Callable[[ServerKey, Sequence[Process]], FoundServer | None]]] = {
+    "container": _container,
+    "postgresql": _postgresql,
+    "redis": _redis,
+    MACHINE_TYPE: lambda key, _: find_machine(key.place),
+}
+"""How to find the server of each type that people can start outside the cluster."""

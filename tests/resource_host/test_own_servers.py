@@ -1,0 +1,154 @@
+"""Every built-in type knows its server by its process, and its port by its socket (decisions 0298 and 0299)."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import signal
+import socket
+import subprocess
+from pathlib import Path
+
+import pytest
+from habits import HABITS
+from kit_cases import CASES
+from lookalikes import lookalike
+from own_user import OWN_USER
+
+from quorate.model.resources.resource_type import complete_properties
+from quorate.resources import BUILT_IN, FAMILIES, find_manifest, find_type
+from quorate.resources.existing_data import require_no_server
+from quorate.resources.own_daemons import OwnDaemons
+from quorate.resources.server_ports import ServerPorts
+from quorate.resources.server_processes import FINDERS, MOVED_MARK, ServerKey, find_machine, find_server
+from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
+from quorate.sdk.memory import MemoryContext, MemorySandbox, World
+from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, ResourceFailed
+
+PAGE = Path(__file__).parents[2] / "docs/howto/commands-by-hand.md"
+WITHOUT_LISTENING_PROCESS = {"network_name", "replicated_disk"}
+"""Their `port` is that of a DNS server, and that of the kernel."""
+WITH_PORT = [name for name in BUILT_IN if find_manifest(name).find("port") and name not in WITHOUT_LISTENING_PROCESS]
+
+
+class SandboxWith(MemorySandbox):
+    """A sandbox in memory to which real processes belong."""
+
+    def __init__(self, *pids: int) -> None:
+        super().__init__(World(), [], lambda: None)
+        self._pids = pids
+
+    @property
+    @override
+    def running(self) -> bool:
+        return bool(self._pids)
+
+    @override
+    def contains(self, pid: int) -> bool:
+        return pid in self._pids
+
+
+def test_every_type_answers_the_questions_about_habits_in_a_test_and_in_the_manual() -> None:
+    rows = re.findall(r"^\| `([^`]+)` (?:\| \w[^|]+){4}\|$", PAGE.read_text(), re.MULTILINE)
+    assert set(rows) == HABITS.keys() == {*BUILT_IN, *FAMILIES}
+
+
+@pytest.mark.parametrize("name", BUILT_IN)
+def test_node_looks_for_the_server_of_each_type_with_data(name: str) -> None:
+    manifest = find_manifest(name)
+    has_data = manifest.must_not_run_twice or any(one.holds_data for one in manifest.properties)
+    assert name in FINDERS or not has_data or name in {"file_system", "lvm_volume_group"}  # these have no server
+
+
+@pytest.mark.parametrize("name", WITH_PORT)
+async def test_check_of_a_node_names_the_program_that_has_the_port(name: str) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        given = {**CASES[name].properties, "port": other.getsockname()[1]}
+        given.pop("access", None)  # in the form of the command line
+        checks = await find_type(name)(
+            MemoryContext(complete_properties(find_manifest(name), given), World())
+        ).check_node()
+    (check,) = (one for one in checks if one.code == "port_free")
+    assert not check.passed
+    assert f"(process {os.getpid()}" in check.reason
+
+
+async def test_only_an_own_socket_at_each_address_of_the_node_counts() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port, own = listener.getsockname()[1], SandboxWith(os.getpid())
+        assert await ServerPorts(("127.0.0.1", "198.51.100.7"), port).fault(own) == ""
+        assert "not listen at 127.0.0.2" in await ServerPorts(("127.0.0.1", "127.0.0.2"), port).fault(own)
+        assert "not listen at 127.0.0.1" in await ServerPorts(("127.0.0.1",), port).fault(SandboxWith())
+        await ServerPorts(("127.0.0.2",), port).require_free()
+        with pytest.raises(CannotComeOnlineHere, match=f"uses port {port}"):
+            await ServerPorts(("127.0.0.1",), port).require_free()
+
+
+async def test_server_that_shares_its_port_with_another_program_has_a_fault() -> None:
+    with socket.create_server(("127.0.0.1", 0), reuse_port=True) as own:
+        ports = ServerPorts(("127.0.0.1",), own.getsockname()[1])
+        assert await ports.fault(SandboxWith(os.getpid())) == ""
+        with socket.create_server(own.getsockname(), reuse_port=True):
+            assert "shares port" in await ports.fault(SandboxWith())
+
+
+async def test_redis_is_found_through_a_link_but_its_repair_tool_is_not(tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to(tmp_path)
+    key = ServerKey("redis", str(tmp_path / "link"), OWN_USER)
+    with lookalike("redis-check-rdb", tmp_path, name="redis-check-aof"):
+        await require_no_server(key)
+    with lookalike("redis-check-rdb", tmp_path, name="redis-server"), pytest.raises(MissingForNow, match="still runs"):
+        await require_no_server(key)
+
+
+def test_container_is_the_child_of_its_monitor(tmp_path: Path) -> None:
+    with lookalike("conmon", tmp_path, "sh", "-n", "quorate-r", script="exec 3<&0; cat <&3 &") as monitor:
+        found = find_server(ServerKey("container", "quorate-r", OWN_USER))
+        assert found is not None
+        assert [one.parent for one in found.processes] == [monitor.pid]
+        assert find_server(ServerKey("container", "quorate-other", OWN_USER)) is None
+
+
+def test_machine_counts_unless_it_waits_after_a_migration_by_the_cluster(tmp_path: Path) -> None:
+    with lookalike("qemu", tmp_path, "guest=mail,debug-threads=on", "-incoming") as qemu:
+        for domain in ("mail", "stale"):
+            (tmp_path / f"{domain}.pid").write_text(str(qemu.pid))
+            for state, mark, counts in (
+                ("paused", MOVED_MARK, False),
+                ("running", MOVED_MARK, True),
+                ("paused", "", True),
+            ):
+                (tmp_path / f"{domain}.xml").write_text(f"<domstatus state='{state}'>{mark}")
+                assert (find_machine(domain, tmp_path) is not None) == (counts and domain == "mail")
+    assert find_machine("mail", tmp_path) is None
+
+
+@pytest.mark.root
+def test_user_who_gets_the_number_in_an_old_pid_file_is_no_machine(tmp_path: Path) -> None:
+    with lookalike("qemu", tmp_path, "guest=mail", user=65_534) as imitation:
+        (tmp_path / "mail.pid").write_text(str(imitation.pid))
+        os.utime(tmp_path / "mail.pid", (0, 0))
+        assert find_machine("mail", tmp_path) is None
+
+
+def start_daemon(folder: Path, name: str) -> int:
+    script = f"cp /bin/sleep {name}; ./{name} 60 >/dev/null & until [ /proc/$!/exe -ef {name} ]; do :; done; echo $!"
+    return int(subprocess.run(("sh", "-c", script), cwd=folder, stdout=subprocess.PIPE, check=True).stdout)
+
+
+@pytest.mark.parametrize("successor", ["daemon", "other"])
+async def test_empty_sandbox_is_a_failure_only_if_its_daemon_runs_outside(tmp_path: Path, successor: str) -> None:
+    daemons = OwnDaemons()
+    with lookalike(f"daemon{os.getpid()}", tmp_path) as own:
+        await daemons.check(SandboxWith(own.pid))
+    daemons.note_exit()
+    pid = await in_thread(start_daemon, tmp_path, f"{successor}{os.getpid()}")
+    try:
+        with (
+            pytest.raises(ResourceFailed, match=f"process {pid}") if successor == "daemon" else contextlib.nullcontext()
+        ):
+            await daemons.check(SandboxWith())
+    finally:
+        os.kill(pid, signal.SIGKILL)
