@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.queries.blocked import unmanaged_problems
-from quorate.core.unmanaged import machine_action, unmanaged_obstacle
+from quorate.core.unmanaged import LeaseState, machine_action, unmanaged_obstacle
 from quorate.model import keys
 from quorate.model.resources.unmanaged import ServersFact, UnmanagedServer
 from quorate.model.versions import OWN_SOFTWARE
@@ -51,10 +51,14 @@ def test_rival_prevents_a_start_while_its_node_is_up(kind: str, is_rival: bool) 
     [
         (1, "online", "", "own"),
         (1, "starting", "", "undecided"),
-        (1, "offline", "", "undecided"),
+        (1, "offline", "", "report"),
         (1, "offline", "may_stop", "report"),
         (1, "failed", "", "report"),
         (1, "online", "has_lease", "stop"),
+        (1, "online", "first_lease", "report"),
+        (2, "offline", "is_guarded first_lease", "report"),
+        (2, "online", "is_guarded first_lease", "stop"),
+        (2, "online", "is_guarded", "stop"),
         (2, "online", "", "stop"),
         (2, "online", "may_stop", "report"),
         (2, "offline", "is_guarded", "report"),
@@ -65,9 +69,10 @@ def test_rival_prevents_a_start_while_its_node_is_up(kind: str, is_rival: bool) 
 def test_machine_is_stopped_only_if_it_can_be_a_second_one(node: int, state: str, lacks: str, action: str) -> None:
     cluster = cluster_with("virtual_machine")
     cluster.fact(states=state)
-    given = {name: name not in lacks for name in ("may_stop", "has_lease", "is_guarded")}
-    assert machine_action(cluster.view, "r", node, **given) == action
+    given = {name: name not in lacks for name in ("may_stop", "is_guarded")}
+    lease: LeaseState = "missing" if "has_lease" in lacks else "awaited" if "first_lease" in lacks else "valid"
+    assert machine_action(cluster.view, "r", node, lease=lease, **given) == action
 
 
 def test_restarted_service_stops_no_machine_before_it_has_read_the_database() -> None:
-    assert machine_action(Cluster().view, "r", 1, may_stop=True, has_lease=True, is_guarded=True) == "undecided"
+    assert machine_action(Cluster().view, "r", 1, may_stop=True, lease="valid", is_guarded=True) == "undecided"

@@ -8,8 +8,10 @@ import re
 import signal
 import socket
 import subprocess
+import sys
 from pathlib import Path
 
+import msgspec
 import pytest
 from habits import HABITS
 from kit_cases import CASES
@@ -20,6 +22,8 @@ from quorate.model.resources.resource_type import complete_properties
 from quorate.resources import BUILT_IN, FAMILIES, find_manifest, find_type
 from quorate.resources.existing_data import require_no_server
 from quorate.resources.own_daemons import OwnDaemons
+from quorate.resources.redis.manifest import Settings
+from quorate.resources.redis.server import ports_of
 from quorate.resources.server_ports import ServerPorts
 from quorate.resources.server_processes import FINDERS, MOVED_MARK, ServerKey, find_machine, find_server
 from quorate.runtime.overriding import override
@@ -92,6 +96,60 @@ async def test_server_that_shares_its_port_with_another_program_has_a_fault() ->
         assert await ports.fault(SandboxWith(os.getpid())) == ""
         with socket.create_server(own.getsockname(), reuse_port=True):
             assert "shares port" in await ports.fault(SandboxWith())
+            with pytest.raises(ResourceFailed, match="shares port"):
+                await ports.wait_until_listening(SandboxWith(os.getppid()))
+
+
+async def test_user_who_listens_at_the_address_of_another_node_causes_no_fault() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as own, socket.socket() as other:
+        ports = ServerPorts(("127.0.0.1", "198.51.100.7"), port := own.getsockname()[1])
+        assert await ports.fault(SandboxWith(os.getpid())) == ""
+        other.setsockopt(socket.IPPROTO_IP, 15, 1)  # IP_FREEBIND
+        other.bind(("198.51.100.7", port))
+        other.listen()
+        assert await ports.fault(SandboxWith()) == ""
+
+
+LATER_ADDRESS = """
+import asyncio, subprocess
+from quorate.resources.server_ports import ServerPorts
+from quorate.sdk.memory import MemorySandbox, World
+def faults_after(script):
+    subprocess.run(("sh", "-ec", script), check=True)
+    return [bool(asyncio.run(one.fault(MemorySandbox(World(), [], print)))) for one in ports]
+ports = [ServerPorts((address,), 5432) for address in ("192.0.2.2", "2001:db8::2")]
+assert not any(faults_after('''ip link add v0 type veth peer name v1; for x in lo v0 v1; do ip link set $x up; done
+ip address add 192.0.2.1/24 dev v0; ip address add 2001:db8::1/64 dev v0 nodad'''))
+assert not any(faults_after("echo 1 | tee /proc/sys/net/ipv?/ip_nonlocal_bind"))
+assert all(faults_after("ip address add 192.0.2.2/24 dev v0; ip address add 2001:db8::2/64 dev v0 nodad"))
+"""
+
+
+@pytest.mark.root
+def test_later_address_counts_only_if_the_node_really_has_it() -> None:
+    subprocess.run(("unshare", "--net", sys.executable, "-c", LATER_ADDRESS), check=True)
+
+
+@pytest.mark.parametrize(
+    ("hosts", "is_content"), [("db", True), ("127.0.0.1 -127.0.0.2", True), ("127.0.0.1 127.0.0.2", False)]
+)
+async def test_redis_needs_one_address_of_a_name_and_no_optional_one(
+    monkeypatch: pytest.MonkeyPatch, hosts: str, is_content: bool
+) -> None:
+    def resolve(host: str, _: None, family: int = 0, *_more: int, **_named: int) -> list[object]:
+        found = ("::1", "127.0.0.1", "127.0.0.3") if host == "db" else (host,)
+        return [(0, 0, 0, "", (one, 0)) for one in found if family != socket.AF_INET or ":" not in one]
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+    given = complete_properties(find_manifest("redis"), {**CASES["redis"].properties, "listen_addresses": [hosts]})
+    with contextlib.ExitStack() as sockets:
+        for _ in range(20):  # the second port can be taken
+            port = sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+            settings = msgspec.convert({**given, "port": port}, Settings)
+            with contextlib.suppress(OSError):
+                sockets.enter_context(socket.create_server(("127.0.0.1", settings.tls_port)))
+                break
+        assert (await ports_of(settings).fault(SandboxWith(os.getpid())) == "") == is_content
 
 
 async def test_redis_is_found_through_a_link_but_its_repair_tool_is_not(tmp_path: Path) -> None:
@@ -109,6 +167,15 @@ def test_container_is_the_child_of_its_monitor(tmp_path: Path) -> None:
         assert found is not None
         assert [one.parent for one in found.processes] == [monitor.pid]
         assert find_server(ServerKey("container", "quorate-other", OWN_USER)) is None
+
+
+@pytest.mark.parametrize(
+    ("name", "counts"), [("quorate-x-2", True), ("quorate-x-debug", False), ("quorate-x; evil", False)]
+)
+def test_container_needs_the_whole_name(tmp_path: Path, name: str, counts: bool) -> None:
+    own = f"quorate-{os.getpid()}"  # tests run at the same time
+    with lookalike("conmon", tmp_path, "sh", "-n", name.replace("quorate", own), script="exec 3<&0; cat <&3 &"):
+        assert (find_server(ServerKey("container", f"{own}-x", OWN_USER)) is not None) == counts
 
 
 def test_machine_counts_unless_it_waits_after_a_migration_by_the_cluster(tmp_path: Path) -> None:
@@ -133,21 +200,26 @@ def test_user_who_gets_the_number_in_an_old_pid_file_is_no_machine(tmp_path: Pat
         assert find_machine("mail", tmp_path) is None
 
 
-def start_daemon(folder: Path, name: str) -> int:
-    script = f"cp /bin/sleep {name}; ./{name} 60 >/dev/null & until [ /proc/$!/exe -ef {name} ]; do :; done; echo $!"
+def start_daemon(folder: Path, command: str) -> int:
+    name, seconds = command.replace(" ", f"{os.getpid()} ").split()
+    script = f"cp -f /bin/sleep {name}; ./{name} {seconds} >/dev/null & "
+    script += f"until head -zn 1 /proc/$!/cmdline | grep -q {name}; do :; done; echo $!"
     return int(subprocess.run(("sh", "-c", script), cwd=folder, stdout=subprocess.PIPE, check=True).stdout)
 
 
-@pytest.mark.parametrize("successor", ["daemon", "other"])
+@pytest.mark.parametrize("successor", ["daemon 60", "daemon 61", "other 60"])
 async def test_empty_sandbox_is_a_failure_only_if_its_daemon_runs_outside(tmp_path: Path, successor: str) -> None:
     daemons = OwnDaemons()
-    with lookalike(f"daemon{os.getpid()}", tmp_path) as own:
-        await daemons.check(SandboxWith(own.pid))
+    own = await in_thread(start_daemon, tmp_path, "daemon 60")
+    await daemons.check(SandboxWith(own))
+    os.kill(own, signal.SIGKILL)
     daemons.note_exit()
-    pid = await in_thread(start_daemon, tmp_path, f"{successor}{os.getpid()}")
+    pid = await in_thread(start_daemon, tmp_path, successor)
     try:
         with (
-            pytest.raises(ResourceFailed, match=f"process {pid}") if successor == "daemon" else contextlib.nullcontext()
+            pytest.raises(ResourceFailed, match=f"process {pid}")
+            if successor == "daemon 60"
+            else contextlib.nullcontext()
         ):
             await daemons.check(SandboxWith())
     finally:

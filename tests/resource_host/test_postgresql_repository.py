@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from lookalikes import lookalike
 from msgspec.structs import replace
 from servers.postgresql_programs import DEFAULTS
 
@@ -472,3 +473,12 @@ async def test_rest_of_a_verification_in_a_tablespace_does_not_prevent_a_new_cop
     (tmp_path / "data.restored-a.incomplete").write_text(f"id\0{space}/restored-a")
     await node.backups.before_rebuild()
     assert await Folders("id").replaceable(node.settings, [str(space)]) == (str(space),)
+
+
+async def test_data_with_a_server_cannot_be_adopted_even_without_its_lock(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    with (
+        lookalike("postgres", tmp_path / "data") as server,
+        pytest.raises(ResourceFailed, match=f"process {server.pid}"),
+    ):
+        await node.backups.other_data.inspect(node.settings, "")

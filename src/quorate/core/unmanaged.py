@@ -6,14 +6,17 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.core.cluster_view import ClusterView
-from quorate.model.problems import Problem, error, warning
+from quorate.model.base import replace
+from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersFact
-from quorate.model.resources.workload import FAILED_STATES, Reason, ResourceSpec, should_be_online
+from quorate.model.resources.workload import STOPPED_STATES, Reason, ResourceSpec, should_be_online
 
 FIRST_RELEASE: Final = 4
 """Nodes of earlier releases report nothing."""
 
 Action = Literal["own", "undecided", "report", "stop"]
+LeaseState = Literal["valid", "awaited", "missing"]
+"""A lease is *awaited* for a short time after the start of the service."""
 
 
 def servers_report(view: ClusterView, node: int) -> ServersFact:
@@ -47,31 +50,34 @@ def _reporting(view: ClusterView, resource: str) -> set[int]:
 
 
 def machine_action(
-    view: ClusterView, resource: str, node: int, *, may_stop: bool, has_lease: bool, is_guarded: bool
+    view: ClusterView, resource: str, node: int, *, may_stop: bool, lease: LeaseState, is_guarded: bool
 ) -> Action:
     """Return what a node does with a virtual machine that runs there. libvirt starts all, also those of the cluster.
 
-    A machine that ran before the node began to guard it may be the only one. So only the lack of a lease stops it.
+    A machine that ran before the node began to guard it may be the only one. So it is stopped only if the lease is
+    missing, or if the cluster runs it on another node.
     """
-    if not has_lease:
+    if lease == "missing":
         return "stop" if may_stop else "report"
     spec = view.resources.get(resource)
     now = view.assignments.get(spec.record.group) if spec is not None else None
     if spec is None or now is None:
-        return "undecided"
-    if now.record.owner != node:
-        return "stop" if may_stop and is_guarded else "report"
+        return "undecided" if lease == "valid" else "report"
     fact = view.fact(now.record)
-    state = fact.resources[resource].state if fact is not None and resource in fact.resources else None
-    if state in FAILED_STATES or (state == "offline" and not may_stop):
+    state = fact.resources[resource].state if fact is not None and resource in fact.resources else "offline"
+    if now.record.owner != node:
+        is_second = state == "online" and now.record.owner in view.authority.up()
+        return "stop" if may_stop and (is_guarded or is_second) else "report"
+    if state in STOPPED_STATES or lease == "awaited":
         return "report"
     return "own" if state == "online" else "undecided"
 
 
 def server_problems(report: ServersFact, node: str) -> list[Problem]:
     """Return a problem for each server in the report of the node with this name."""
-    running = (
-        error(
+    running = []
+    for one in report.running.values():
+        problem = error(
             "unmanaged_server_runs",
             where=f"resource.{one.resource}",
             resource=one.resource,
@@ -79,8 +85,7 @@ def server_problems(report: ServersFact, node: str) -> list[Problem]:
             server=one.what,
             command=one.command,
         )
-        for one in report.running.values()
-    )
+        running.append(replace(problem, severity=Severity.WARNING) if one.is_allowed else problem)
     stopped = (
         warning(
             "unmanaged_server_stopped",
@@ -92,4 +97,5 @@ def server_problems(report: ServersFact, node: str) -> list[Problem]:
         for resource, one in report.stopped.items()
         if resource not in report.running
     )
-    return [*running, *stopped]
+    failed = (warning("server_search_failed", node=node, type=kind) for kind in report.unchecked)
+    return [*running, *stopped, *failed]

@@ -25,12 +25,12 @@ OVERLAP_S: Final = 5.0
 
 
 class OwnDaemons:
-    """Knows the users and executables of the daemons in one sandbox."""
+    """Knows the users, executables and command lines of the daemons in one sandbox."""
 
     def __init__(self) -> None:
         self.outside = ""
         """The daemon that has replaced them; empty if none has."""
-        self._known = set[tuple[int, str]]()
+        self._known = set[tuple[tuple[int, str], tuple[str, ...]]]()
         self._looks = 0
         self._exited_s: float | None = None
 
@@ -49,13 +49,15 @@ class OwnDaemons:
     def _look(self, sandbox: Sandbox) -> None:
         exited_s, self._exited_s = self._exited_s, None
         inside = (read_process(pid) for pid in process_ids() if sandbox.contains(pid))
-        own = {kind for one in inside if one is not None and (kind := _kind(one)) is not None}
+        own = {(kind, _command(one)) for one in inside if one is not None and (kind := _kind(one)) is not None}
         self._known, self._looks = self._known | own, self._looks + 1
         if exited_s is None:
             return
         since = (exited_s - OVERLAP_S) * os.sysconf("SC_CLK_TCK")
+        gone = self._known - own
         for one in filter(None, map(read_process, process_ids())):
-            is_alike = one.start_ticks >= since and _kind(one) in self._known - own
+            kind = _kind(one) if one.start_ticks >= since and not one.is_dying else None
+            is_alike = any(kind == known and _command(one) == command for known, command in gone)
             if is_alike and is_managed(one, os.getppid()) is False:
                 self.outside = printable_text(f"{one.name} (process {one.pid})")
                 break
@@ -66,3 +68,11 @@ def _kind(process: Process) -> tuple[int, str] | None:
     with contextlib.suppress(OSError):
         return process.user, process.executable()
     return None
+
+
+def _command(process: Process) -> tuple[str, ...]:
+    """Return the command line without the folder of the program. Many unrelated processes run sh or python."""
+    with contextlib.suppress(OSError):
+        program, *words = process.arguments()
+        return program.rpartition("/")[2].strip(), *filter(None, words)
+    return ()

@@ -5,32 +5,47 @@ A connection proves nothing, because another program can answer it.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import errno
 import ipaddress
 import socket
 from collections.abc import Iterable
+from itertools import chain
 from typing import Final
 
 from quorate.files.listening import Address, listeners, listening_program, open_files, process_ids
 from quorate.model.resources.node_check import NodeCheck
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import Sandbox
-from quorate.sdk.resource_type import CannotComeOnlineHere
+from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 ALL_IPV4: Final = "0.0.0.0"  # noqa: S104 - nothing listens here
 ALL_IPV6: Final = "::"
+FIRST_PAUSE_S: Final = 0.005
+LONGEST_PAUSE_S: Final = 0.1
+_SHARES: Final = "shares port"
 
 
 class ServerPorts:
-    """The addresses of one run of a server. An address counts only while this node could listen there.
+    """The addresses of one run of a server. An address counts if the node has it, or could bind it at the start.
 
     With `dual_stack`, the server accepts IPv4 clients at its socket for all IPv6 addresses.
+    With `one_per_name`, it binds only one IPv4 address of a host name. It need not listen at the `optional` hosts.
     """
 
-    def __init__(self, hosts: Iterable[str] = (), *ports: int, dual_stack: bool = False) -> None:
+    def __init__(
+        self,
+        hosts: Iterable[str] = (),
+        *ports: int,
+        dual_stack: bool = False,
+        one_per_name: bool = False,
+        optional: Iterable[str] = (),
+    ) -> None:
         self._hosts, self._ports, self._dual_stack = tuple(hosts), ports, dual_stack
-        self._resolved: list[str] | None = None
+        self._one_per_name, self._optional = one_per_name, frozenset(optional)
+        self._resolved: dict[str, list[str]] | None = None
+        self._usable_at_start = set[str]()
         self._own = set[str]()
         """The sockets that were found in processes of the server."""
 
@@ -49,18 +64,32 @@ class ServerPorts:
         # The kernel can leave out a socket while other programs open theirs. So a fault must show twice.
         return await in_thread(lambda: self._fault(sandbox) and self._fault(sandbox))
 
-    def _addresses(self) -> list[str]:
+    async def wait_until_listening(self, sandbox: Sandbox) -> None:
+        """Wait for a server that starts. Raise ResourceFailed if it exits, or shares a port."""
+        pause_s = FIRST_PAUSE_S
+        while fault := await self.fault(sandbox):
+            if not sandbox.running:
+                raise ResourceFailed("the server ended at once; its messages are in the cluster log")
+            if fault.startswith(_SHARES):
+                raise ResourceFailed(f"the server {fault}")
+            await asyncio.sleep(pause_s)
+            pause_s = min(pause_s + FIRST_PAUSE_S, LONGEST_PAUSE_S)
+
+    def _addresses(self) -> dict[str, list[str]]:
+        """Return the addresses of each host."""
         if self._resolved is None:
-            found = list[str]()
+            found = dict[str, list[str]]()
             for host in self._hosts:
+                family = socket.AF_INET if self._one_per_name and ":" not in host else socket.AF_UNSPEC
                 with contextlib.suppress(OSError, UnicodeError):  # the server reports a name without an address
-                    found += (str(one[4][0]) for one in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
+                    found[host] = [str(one[4][0]) for one in socket.getaddrinfo(host, None, family, socket.SOCK_STREAM)]
+            self._usable_at_start = {one for one in chain(*found.values()) if bind_error(one, 0) == 0}
             self._resolved = found
         return self._resolved
 
     def _taken(self) -> str:
         for port in self._ports:
-            for address in self._addresses():
+            for address in chain(*self._addresses().values()):
                 if bind_error(address, port) == errno.EADDRINUSE:
                     return f"{listening_program(address, port) or 'another program'} uses port {port}"
         return ""
@@ -68,15 +97,23 @@ class ServerPorts:
     def _fault(self, sandbox: Sandbox) -> str:
         for port in self._ports:
             own, others = self._listeners(sandbox, port)
-            for address in self._addresses():
-                wanted = ipaddress.ip_address(address)
-                wildcards = {one.version for one in own if one.is_unspecified}
-                is_served = wanted in own or wanted.version in wildcards or (self._dual_stack and 6 in wildcards)
-                if not is_served and bind_error(address, 0) == 0:
-                    return f"does not listen at {address}, port {port}"
-                if any(one == wanted or (wanted.is_unspecified and one.version == wanted.version) for one in others):
-                    return f"shares port {port} with another program, which gets some of its clients"
+            for host, addresses in self._addresses().items():
+                served = [one for one in addresses if self._is_served(ipaddress.ip_address(one), own)]
+                for wanted in map(ipaddress.ip_address, served):
+                    if wanted in others or (
+                        wanted.is_unspecified and any(one.version == wanted.version for one in others)
+                    ):
+                        return f"{_SHARES} {port} with another program, which gets some of its clients"
+                if host in self._optional or (served and self._one_per_name):
+                    continue
+                for address in addresses:
+                    if address not in served and (address in self._usable_at_start or _is_local(address)):
+                        return f"does not listen at {address}, port {port}"
         return ""
+
+    def _is_served(self, wanted: Address, own: set[Address]) -> bool:
+        wildcards = {one.version for one in own if one.is_unspecified}
+        return wanted in own or wanted.version in wildcards or (self._dual_stack and 6 in wildcards)
 
     def _listeners(self, sandbox: Sandbox, port: int) -> tuple[set[Address], set[Address]]:
         """Return the addresses at which the sandbox listens, and those of other programs."""
@@ -86,6 +123,19 @@ class ServerPorts:
             if found.keys() <= self._own:
                 break
         return {found[name] for name in found.keys() & self._own}, {found[name] for name in found.keys() - self._own}
+
+
+def _is_local(address: str) -> bool:
+    """Return True if this node has the address. With `ip_nonlocal_bind`, a bind alone succeeds for every address."""
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as asked:
+            if family == socket.AF_INET:  # IPv4 has no route from a foreign source; IPv6 prefers the target as source
+                asked.bind((address, 0))
+            asked.connect((address, 9))  # sends nothing
+            return str(asked.getsockname()[0]) == address
+    except OSError:
+        return False
 
 
 def bind_error(address: str, port: int) -> int:

@@ -87,12 +87,10 @@ def user_ids(names: Collection[str]) -> set[int]:
     return found
 
 
-def find_server(key: ServerKey, candidates: Sequence[Process] | None = None) -> FoundServer | None:
-    """Return the server with this key. Without `candidates`, look at all processes of its user."""
-    with_root = key.type == "redis" and candidates is None  # PostgreSQL refuses to run as root
-    users = user_ids((key.user, "root" if with_root else ""))
-    if candidates is None:
-        candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
+def find_server(key: ServerKey) -> FoundServer | None:
+    """Return the server with this key, among all processes of its user."""
+    users = user_ids((key.user, "root" if key.type == "redis" else ""))  # PostgreSQL refuses to run as root
+    candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
     return FINDERS[key.type](key, [one for one in candidates if one.user in users])
 
 
@@ -149,7 +147,8 @@ def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | N
     for process in (one for one in candidates if one.name == "conmon"):
         with contextlib.suppress(OSError, ValueError):
             words = process.arguments()
-            if (name := words[words.index("-n") + 1]).startswith(key.place) and "--exec-process-spec" not in words:
+            name = words[words.index("-n") + 1]  # that of a copy ends with a number
+            if re.fullmatch(f"{re.escape(key.place)}(-[0-9]+)?", name) and "--exec-process-spec" not in words:
                 monitors[process.pid] = name
     children = (one for one in map(read_process, process_ids() if monitors else ()) if one and one.parent in monitors)
     found = tuple(one for one in children if one.name != "podman" and not one.is_dying)  # podman only cleans up

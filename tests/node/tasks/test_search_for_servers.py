@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import os
+import pwd
 import signal
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -20,7 +22,7 @@ from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.nodes import ClusterSpec
 from quorate.model.resources.replication import Adoption, ReplicationRecord
-from quorate.node.tasks.unmanaged_servers import GRACE_S, SHOWN_S, UnmanagedServerTask
+from quorate.node.tasks.unmanaged_servers import GRACE_S, JOIN_LIMIT_S, SHOWN_S, UnmanagedServerTask
 
 
 class Node:
@@ -82,6 +84,7 @@ async def test_server_is_only_reported_while_a_person_may_need_it(node: Node, wh
         assert await node.search(0, 0, GRACE_S) == ["unmanaged_server_runs"]
         assert lives(server.pid)
         assert node.task.report.running["db"].command == f"kill -INT {server.pid}"
+        assert node.task.problems()[0].severity.value == ("warning" if why in {"maintenance", "stopped"} else "error")
     assert await node.search(GRACE_S) == []
 
 
@@ -117,8 +120,51 @@ async def test_node_that_boots_without_the_database_still_stops_the_server(node:
         async with asyncio.TaskGroup() as tasks:
             saving = tasks.create_task(node.task.save())
             await until(node.context.file_paths.watched_servers.exists)
+            await booted.load()
+            for since_s in (0, 0, GRACE_S):  # the list may be older than a maintenance
+                await booted.step(since_s - JOIN_LIMIT_S)
+            assert booted.report.running
+            assert lives(server.pid)
             running = tasks.create_task(booted.run())
             await until(lambda: booted.report.stopped and server.poll())
             saving.cancel()
             running.cancel()
         assert server.returncode in {-signal.SIGINT, -signal.SIGKILL}  # a background job inherits an ignored SIGINT
+
+
+async def test_user_database_that_hangs_is_shown_and_delays_no_machine(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    answers, user = threading.Event(), pwd.getpwnam(OWN_USER)
+    monkeypatch.setattr(pwd, "getpwnam", lambda _: answers.wait(60) and user)
+    node.cluster.resource("vm", type="virtual_machine", properties={"domain": "mail"})
+    node.task = UnmanagedServerTask(node.context, node.sentinel, search_limit_s=0.2)
+    async with asyncio.timeout(30):
+        while not node.task.report.guarded:
+            assert "server_search_failed" in await node.search(0)
+            await asyncio.sleep(0.01)
+        assert node.task.report.unchecked == ("postgresql",)
+        answers.set()
+        while await node.search(0):  # noqa: ASYNC110
+            await asyncio.sleep(0.01)
+
+
+async def test_node_withdraws_its_confirmation_if_it_cannot_search(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    node.cluster.resource("vm", type="virtual_machine", properties={"domain": "mail"})
+    node.task = UnmanagedServerTask(node.context, node.sentinel, search_limit_s=0.2)
+    async with asyncio.timeout(30):
+        while await node.search(0):  # noqa: ASYNC110
+            await asyncio.sleep(0.01)
+    before, answers = node.task.report, threading.Event()
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "read_text", lambda *_: str(answers.wait(60)))  # the pid file of libvirt hangs
+        await node.task.step(0)
+    answers.set()
+    assert (before.guarded, node.task.report.guarded) == ({"vm": "mail"}, {})
+
+
+async def test_scratch_copy_beside_the_data_is_left_alone(node: Node) -> None:
+    (scratch := node.data.with_name("data.restored-a")).mkdir()
+    with lookalike("postgres", scratch) as server:
+        assert await node.search(0, 0, GRACE_S) == []
+        assert lives(server.pid)

@@ -504,7 +504,8 @@ REASONS: Final[Messages] = {
     "machine_not_checked": Message(
         "{node} has not confirmed yet that the virtual machine of resource {subject:RESOURCE} is off there",
         cause="A virtual machine that runs twice destroys its disks. So every node that is up looks for it first.",
-        remedy="wait up to a minute; if the state stays, restart Quorate on this node",
+        remedy="wait up to a minute; if the state stays, check with virsh list that the machine is off on this node, "
+        "and stop Quorate there",
     ),
     "waits_for_global_set": Message(
         "the global group set {subject:SET} must be ready first",

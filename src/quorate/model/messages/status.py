@@ -391,6 +391,11 @@ PROBLEMS: Final[Messages] = {
         "leaves this one alone during maintenance, while the resource is stopped, and before it has adopted the data.",
         remedy="when your work is done, stop it on {node}: {command:COMMAND}",
     ),
+    "server_search_failed": Message(
+        "{node} cannot look for servers of type {type:TYPE} that run outside the cluster",
+        cause="Usually a file system or the user database hangs. The node does not stop such servers meanwhile.",
+        remedy="read the log of {node}, and check its mounts and its user database",
+    ),
     "unmanaged_server_stopped": Message(
         "{node} has stopped {server:SERVER}, which ran outside the cluster with the data of resource {resource}",
         cause="A person or a systemd unit had started it. Such a server would keep running after a failover. This "

@@ -19,6 +19,8 @@ class UnmanagedServer(Value, frozen=True, kw_only=True):
     """The command with which a person stops it."""
     is_rival: bool = True
     """False if it is a standby, or has another database. Then the resource may start on other nodes."""
+    is_allowed: bool = False
+    """True in maintenance, and while the resource is stopped."""
 
 
 class ServersFact(Value, frozen=True, kw_only=True):
@@ -30,3 +32,5 @@ class ServersFact(Value, frozen=True, kw_only=True):
     """The servers that this node has stopped a short time ago."""
     guarded: dict[str, str] = {}
     """The domain of each virtual machine that this node has looked for, and not found, since it should be online."""
+    unchecked: tuple[str, ...] = ()
+    """The resource types for which the search hangs or fails."""

@@ -10,12 +10,11 @@ import asyncio
 import contextlib
 import signal
 from collections.abc import Mapping
-from functools import partial
 from typing import Final
 
 from quorate.core.leftovers import is_in_maintenance
-from quorate.core.unmanaged import Action, machine_action, server_problems, servers_report
-from quorate.files.processes import Process, is_managed, processes_of, read_process, send_signal
+from quorate.core.unmanaged import Action, LeaseState, machine_action, server_problems, servers_report
+from quorate.files.processes import send_signal
 from quorate.model import keys
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.model.problems import Problem
@@ -25,12 +24,13 @@ from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import Wake, write_report
+from quorate.node.tasks.server_search import ServerSearch
 from quorate.ports.store import StoreError
 from quorate.resources.postgresql.manifest import MANIFEST as POSTGRESQL
 from quorate.resources.redis.manifest import MANIFEST as REDIS
-from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey, find_server, user_ids
+from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import LeaseReader
 
@@ -41,7 +41,10 @@ PAUSE_S: Final = 0.1
 GRACE_S: Final = 3.0
 """The time for a clean stop. It is shorter than the time for which a start waits before the group fails over."""
 SHOWN_S: Final = 600.0
-SEARCH_LIMIT_S: Final = 30.0
+SEARCH_LIMIT_S: Final = 5.0
+"""A search that hangs delays those for other types once, by this time."""
+JOIN_LIMIT_S: Final = 20.0
+"""So long after its start, the service acts neither on the list from the disk nor on the lack of a first lease."""
 _DEFAULTS: Final = {kind.name: {one.name: one.default for one in kind.properties} for kind in (POSTGRESQL, REDIS)}
 
 
@@ -63,25 +66,29 @@ class Watch(Value, frozen=True, kw_only=True):
 class UnmanagedServerTask:
     """Looks for unmanaged servers every second. `sentinel` is the process id of this node's sentinel."""
 
-    def __init__(self, context: NodeContext, sentinel: int) -> None:
-        self._context, self._sentinel = context, sentinel
+    def __init__(self, context: NodeContext, sentinel: int, search_limit_s: float = SEARCH_LIMIT_S) -> None:
+        self._context = context
         self.wake = Wake((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_INTERVAL_S)
         self.report = ServersFact()
         self._watches: Mapping[str, Watch] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
-        self._search = DiskWork("the disk of a server", SEARCH_LIMIT_S)
-        self._processes: dict[tuple[int, int, int], Process | None] = {}
-        """The processes that were read already. None stands for one of the cluster."""
+        self._searches = {kind: ServerSearch(kind, sentinel, search_limit_s) for kind in FINDERS}
+        self._disk = DiskWork("the disk of this node", search_limit_s)
+        self._joins_until_s: float | None = None
         self._seen = set[str]()
         self._guarded: dict[str, str] = {}
         self._stopping: dict[str, tuple[float, UnmanagedServer]] = {}
         self._stopped: dict[str, tuple[float, UnmanagedServer]] = {}
 
+    async def load(self) -> None:
+        """Read the list of servers from the disk, if that is possible."""
+        file = self._context.file_paths.watched_servers
+        with contextlib.suppress(OSError, Damaged, DiskNotResponding):
+            self._watches = self._watches or decode(await self._disk.run(file.read_bytes), dict[str, Watch], str(file))
+
     async def run(self) -> None:
         """Look for servers, and stop them. Never returns."""
-        file = self._context.file_paths.watched_servers
-        with contextlib.suppress(FileNotFoundError, Damaged):
-            self._watches = self._watches or decode(await in_thread(file.read_bytes), dict[str, Watch], str(file))
+        await self.load()
         while True:
             is_urgent = await self.step(boot_time_s())
             await asyncio.sleep(PAUSE_S)
@@ -95,41 +102,55 @@ class UnmanagedServerTask:
         if (watches := self._current_watches()) != self._watches:
             self._watches = watches
             self._must_save.set()
-        found, has_lease = await self._search.run(partial(self._find, watches)) if watches else ({}, True)
-        current, running = self._current_watches(), dict[str, UnmanagedServer]()
+        is_joining, found = self._is_joining(now_s), await self._find(watches)
+        lease: LeaseState = "valid"
+        if any(watches[resource].key.type == MACHINE_TYPE for resource in found) and not await in_thread(
+            self._has_lease
+        ):
+            lease = "awaited" if is_joining else "missing"
+        unchecked = tuple(kind for kind, search in self._searches.items() if search.has_failed)
+        unknown = {resource for resource, watch in watches.items() if watch.key.type in unchecked}
+        running = {resource: shown for resource, shown in self.report.running.items() if resource in unknown}
+        current: Mapping[str, Watch] = (
+            {} if is_joining and self._context.view.cluster is None else self._current_watches()
+        )
         new, self._seen = found.keys() - self._seen, set(found)
         self._guarded = {
             resource: watch.key.place
             for resource, watch in watches.items()
-            if watch.key.type == MACHINE_TYPE and watch.is_wanted
+            if watch.key.type == MACHINE_TYPE and watch.is_wanted and resource not in unknown
             if resource not in found or self._guarded.get(resource) == watch.key.place
         }
         for resource in found.keys() - new:
             watch = watches[resource]
-            if current.get(resource) != watch:  # a maintenance may have begun during the search
+            if current.get(resource) != watch:  # a maintenance may have begun since the list was made
                 watch = replace(watch, may_stop=False)
-            if (shown := self._handle(resource, watch, found[resource], now_s, has_lease=has_lease)) is not None:
+            if (shown := self._handle(resource, watch, found[resource], now_s, lease)) is not None:
                 running[resource] = shown
-        for resource in self._stopping.keys() - found.keys():
+        for resource in self._stopping.keys() - found.keys() - unknown:
             self._stopped[resource] = now_s, self._stopping.pop(resource)[1]
         self._stopped = {r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + SHOWN_S}
         stopped = {resource: shown for resource, (_, shown) in self._stopped.items()}
-        self.report = ServersFact(running=running, stopped=stopped, guarded=dict(self._guarded))
+        self.report = ServersFact(running=running, stopped=stopped, guarded=dict(self._guarded), unchecked=unchecked)
         self._must_report.set()
         return bool(new) or any(now_s < since_s + 2 * GRACE_S for since_s, _ in self._stopping.values())
 
     def _handle(
-        self, resource: str, watch: Watch, found: FoundServer, now_s: float, *, has_lease: bool
+        self, resource: str, watch: Watch, found: FoundServer, now_s: float, lease: LeaseState
     ) -> UnmanagedServer | None:
         """Stop a server if that is allowed. Return it, unless it may be that of the cluster."""
         action: Action = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
         if watch.key.type == MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
-            action = machine_action(
-                view, resource, node, may_stop=watch.may_stop, has_lease=has_lease, is_guarded=is_guarded
-            )
+            action = machine_action(view, resource, node, may_stop=watch.may_stop, lease=lease, is_guarded=is_guarded)
         is_rival = watch.has_data_of(found) and not found.is_standby
-        shown = UnmanagedServer(resource=watch.name, what=found.what, command=found.command, is_rival=is_rival)
+        shown = UnmanagedServer(
+            resource=watch.name,
+            what=found.what,
+            command=found.command,
+            is_rival=is_rival,
+            is_allowed=not watch.may_stop,
+        )
         if action == "own" and watch.is_wanted:
             self._guarded[resource] = watch.key.place
         elif action == "report":
@@ -163,20 +184,20 @@ class UnmanagedServerTask:
             data=known.record.data.partition("#")[0] if is_ours and known and not known.record.adoption else "",
         )
 
-    def _find(self, watches: Mapping[str, Watch]) -> tuple[dict[str, FoundServer], bool]:
-        """Return the servers outside the sandboxes of this node, and whether the node has a lease."""
-        present = set(processes_of(user_ids({watch.key.user for watch in watches.values()})))
-        known = {entry: one for entry, one in self._processes.items() if entry in present}
-        for entry in present - known.keys():
-            process = read_process(entry[0])
-            if process is None or process.is_dying or process.user != entry[1]:
-                continue
-            if (managed := is_managed(process, self._sentinel)) is not None:
-                known[entry] = None if managed else process
-        candidates = list(filter(None, known.values()))
-        found = {r: server for r, watch in watches.items() if (server := find_server(watch.key, candidates))}
-        self._processes = {} if found else known  # no signal relies on an older reading
-        return found, all(watches[resource].key.type != MACHINE_TYPE for resource in found) or self._has_lease()
+    async def _find(self, watches: Mapping[str, Watch]) -> dict[str, FoundServer]:
+        servers, found = {resource: watch.key for resource, watch in watches.items()}, dict[str, FoundServer]()
+        for search in self._searches.values():
+            found |= await search.run(servers)
+        return found
+
+    def _is_joining(self, now_s: float) -> bool:
+        """Return True until the node has read the cluster database and had a lease, at most for `JOIN_LIMIT_S`."""
+        report = self._context.report
+        if self._context.view.cluster is not None and report is not None and report.now < report.lease_until:
+            self._joins_until_s = now_s
+        elif self._joins_until_s is None:
+            self._joins_until_s = now_s + JOIN_LIMIT_S
+        return now_s < self._joins_until_s
 
     def _has_lease(self) -> bool:
         now_s = boot_time_s()  # before the lease, because this thread can stall in between

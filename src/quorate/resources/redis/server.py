@@ -404,9 +404,11 @@ class Server:
 
 def ports_of(settings: Settings) -> ServerPorts:
     """Return where the server must listen."""
-    hosts = (word.removeprefix("-") for entry in settings.listen_addresses for word in entry.split())
+    words = [word for entry in settings.listen_addresses for word in entry.split()]
     wildcards = {"*": ALL_IPV4, "::*": ALL_IPV6}
-    return ServerPorts((wildcards.get(host, host) for host in hosts), settings.port, settings.tls_port)
+    hosts = {word: wildcards.get(word.removeprefix("-"), word.removeprefix("-")) for word in words}
+    optional = (host for word, host in hosts.items() if word.startswith("-"))
+    return ServerPorts(hosts.values(), settings.port, settings.tls_port, one_per_name=True, optional=optional)
 
 
 def _quoted(text: str) -> str:

@@ -46,7 +46,6 @@ DISK_LIMIT_S: Final = 30.0
 START_LIMIT_MS: Final = 60_000
 STOP_GRACE_MS: Final = 5_000
 ANSWER_LIMIT_S: Final = 5.0
-LISTENING_INTERVAL_S: Final = 0.005
 PROGRAM_MISSING: Final = 127
 """The exit code of a shell that does not find a program."""
 
@@ -135,10 +134,7 @@ class SharedFolder(SandboxedService):
             raise CannotComeOnlineHere(missing)
         if end.exit_code != 0:
             raise ResourceFailed(f"the server was not started: {end.text}")
-        while await self._ports.fault(self._sandbox):
-            if not self._sandbox.running:
-                raise ResourceFailed("the server ended at once; its messages are in the cluster log")
-            await asyncio.sleep(LISTENING_INTERVAL_S)
+        await self._ports.wait_until_listening(self._sandbox)
         self._left_processes = True
 
     @override

@@ -18,6 +18,7 @@ from quorate.resources.postgresql.folders import DISK_LIMIT_S, INCOMPLETE, Folde
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.programs import NoPrograms, find_programs
 from quorate.resources.postgresql.server import STANDBY_MARK, Server
+from quorate.resources.server_processes import ServerKey, find_server
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import ResourceFailed
@@ -81,7 +82,10 @@ class OtherData:
                 raise ResourceFailed(f"the copy in {named} is not complete")
             if (named / "recovery.signal").exists() or (named / "backup_label").exists():
                 raise ResourceFailed(f"the backup in {named} has not read its log; start it once, and stop it again")
-            lock = named / "postmaster.pid"
+            is_own = named == data and self._server.running
+            if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
+                raise ResourceFailed(f"{found.what} still runs in {named}; stop it with pg_ctl")
+            lock = named / "postmaster.pid"  # a foreign server has crashed, or runs where this node cannot see it
             if lock.exists() and os.fsencode(self._folders.run) not in read_start(str(lock), 4096):
                 raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
             if named != data:

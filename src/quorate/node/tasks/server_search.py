@@ -1,0 +1,63 @@
+"""Search for the unmanaged servers of one resource type. Each type has its own thread, because a search can hang."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from quorate.files.processes import Process, is_managed, processes_of, read_process
+from quorate.node.log import log
+from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey, user_ids
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+
+USERS_VALID_S: Final = 60.0
+"""The ids of users are kept so long, because each lookup can ask an LDAP server."""
+
+
+class ServerSearch:
+    """Finds servers outside the sandboxes of this node. `sentinel` is the process id of its sentinel."""
+
+    def __init__(self, kind: str, sentinel: int, limit_s: float) -> None:
+        self.has_failed = False
+        """True if the last search had no result."""
+        self._kind, self._sentinel = kind, sentinel
+        self._thread = DiskWork("a disk or the user database", limit_s)
+        self._users: dict[str, set[int]] = {}
+        self._users_until_s = 0.0
+        self._processes: dict[tuple[int, int, int], Process | None] = {}
+        """The processes that were read already. None stands for one of the cluster."""
+
+    async def run(self, servers: Mapping[str, ServerKey]) -> dict[str, FoundServer]:
+        """Return those of the servers that have this type and run, by resource."""
+        own = {resource: key for resource, key in servers.items() if key.type == self._kind}
+        try:
+            found = await self._thread.run(lambda: self._find(own)) if own else {}
+        except (DiskNotResponding, OSError) as problem:
+            if not self.has_failed:
+                log.warning("unmanaged server", detail=f"the search for type {self._kind} has failed: {problem}")
+            self.has_failed = True
+            return {}
+        self.has_failed = False
+        return found
+
+    def _find(self, servers: Mapping[str, ServerKey]) -> dict[str, FoundServer]:
+        names = {key.user for key in servers.values()}
+        if names != set(self._users) or boot_time_s() >= self._users_until_s:
+            self._users = {name: user_ids((name,)) for name in names}
+            self._users_until_s = boot_time_s() + USERS_VALID_S
+        present = set(processes_of({user for ids in self._users.values() for user in ids}))
+        known = {entry: one for entry, one in self._processes.items() if entry in present}
+        for entry in present - known.keys():
+            process = read_process(entry[0])
+            if process is None or process.is_dying or process.user != entry[1]:
+                continue
+            if (managed := is_managed(process, self._sentinel)) is not None:
+                known[entry] = None if managed else process
+        found = {}
+        for resource, key in servers.items():
+            candidates = [one for one in known.values() if one is not None and one.user in self._users[key.user]]
+            if (server := FINDERS[key.type](key, candidates)) is not None:
+                found[resource] = server
+        self._processes = {} if found else known  # no signal relies on an older reading
+        return found
