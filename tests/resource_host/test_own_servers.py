@@ -149,6 +149,8 @@ async def test_redis_needs_one_address_of_a_name_and_no_optional_one(
             with contextlib.suppress(OSError):
                 sockets.enter_context(socket.create_server(("127.0.0.1", settings.tls_port)))
                 break
+        else:
+            pytest.fail("no two ports are free")
         assert (await ports_of(settings).fault(SandboxWith(os.getpid())) == "") == is_content
 
 
