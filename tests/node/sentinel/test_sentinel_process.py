@@ -75,9 +75,11 @@ def test_node_forms_its_cluster_stops_cleanly_and_can_start_again(node: Node) ->
         for part in ("quorate.node.sentinel.sentinel", "quorate.node.service.service", "quorate.resource_host", "etcd")
     )
     assert node.file_paths.cluster_formed.exists()
+    # The sentinel reports the lease after the node is up, and a node that is alone soon has a longer one.
+    lease = re.compile(rb"\nquorate_node_lease_lowest_remaining_seconds [0-4]\.\d")
+    node.until(lambda: bool(lease.search(node.get("/metrics") or b"")))
     metrics = (node.get("/metrics") or b"").decode()
     assert "quorate_cluster_has_quorum 1.0" in metrics
-    assert re.search(r"\nquorate_node_lease_lowest_remaining_seconds 0\.\d", metrics), "the sentinel reports the lease"
     assert re.search(r'\nquorate_database_request_duration_seconds_count{operation="read"} [1-9]', metrics)
 
     assert node.sentinel is not None

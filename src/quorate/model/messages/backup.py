@@ -207,13 +207,13 @@ PROBLEMS: Final[Messages] = {
     "quorum_settings_kept": Message(
         "the cluster keeps its quorum settings. The backup has {settings}",
         cause="These settings decide who votes, so a restore never changes them.",
-        remedy="to use the settings of the backup, see: quorate quorum set --help",
+        remedy="to use the settings of the backup, give them to `quorate quorum set`",
     ),
     "access_not_restored": Message(
         "users, their passwords and the certificate of the cluster address are not restored",
         cause="The backup is from another cluster, which had other keys.",
-        remedy="give each person access again: quorate user --help. For your own certificate: "
-        "quorate cluster set-certificate --help",
+        remedy="give each person access again: quorate user password PERSON. For your own certificate: "
+        "quorate cluster set-certificate CERTIFICATE KEY",
     ),
     "node_left_out": Message(
         "{field} of {kind} {name} is restored without nodes that this cluster does not have: {nodes}",
