@@ -205,7 +205,9 @@ async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_pr
         instance.replica.take(ReplicaStep("r", number, "seal"))
     assert host.replicas[0].has_data
     assert [report.problem[:15] for report in host.replicas[:3]] == ["", "", "a wrong setting"]
-    assert len(host.replicas[2].problem) < 3_000, "the text goes into the cluster database"
+    assert len(repr(host.known_secrets.hide_in_report(host.replicas[2]))) < 3_000, (
+        "the text goes into the cluster database"
+    )
     await instance.close()
 
 
