@@ -46,7 +46,7 @@ match given.get("how"):
         print("Authorization: Basic " + b64encode(b"root:" + given["passwd"].encode()).decode())
         sys.exit(1)
     case "far":
-        print(given["passwd"] + "\nthe end".rjust((1 << 16) - 5), end="")
+        print(given["passwd"] + "\\nthe end".rjust((1 << 16) - 5), end="")
         sys.exit(1)
 if given["action"] == "monitor":
     sys.exit(0)
