@@ -31,7 +31,7 @@ RECEIVE_S: Final = 1.0
 """Seconds in which an ordinary program receives a file that was sent to it."""
 SAMPLES: Final = 50
 FIRST_PERSON: Final = 1000
-"""The lowest user id of a person, as in /etc/login.defs."""
+"""The lowest UID of a regular user: the default of UID_MIN in login.defs(5)."""
 _FILES_IN_SOCKET: Final = re.compile(rb"^scm_fds:\s*[1-9]", re.MULTILINE)
 
 

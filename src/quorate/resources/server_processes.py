@@ -25,7 +25,7 @@ from quorate.model.resources.unmanaged import MACHINE_TYPE
 from quorate.runtime.clock import boot_time_s
 
 REDIS_IDENTITY: Final = "appendonlydir/quorate.identity"
-"""The file with the identity of the data, in case the function is lost. It is moved and deleted with the data."""
+"""The file that identifies the data if our Redis function was deleted. It is moved and deleted with the data."""
 LIBVIRT_FOLDER: Final = Path("/run/libvirt/qemu")
 """Has the process id and the status of each virtual machine. Only root can write there."""
 MOVED_MARK: Final = "https://quorate.invalid/moved"

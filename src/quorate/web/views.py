@@ -80,7 +80,7 @@ class Views:
         return cast("V", kept.answer.result())
 
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
-        """Do the same as `read_slow`, but return None if the first answer is late or the last request has failed."""
+        """Like `read_slow`, but return None if the first request times out or the last request has failed."""
         try:
             async with asyncio.timeout(FIRST_WAIT_S):
                 if (first := self._kept.get((path,))) is not None:

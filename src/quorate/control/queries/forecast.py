@@ -1,6 +1,6 @@
 """Predict what a change or a loss would do, with the coordinator's own code (`core.forecast.simulate`).
 
-A prediction can take seconds, so only a worker process calls these functions.
+A forecast can take seconds, so only a worker process calls these functions.
 """
 
 from __future__ import annotations
