@@ -190,6 +190,10 @@ def test_redis_that_is_started_on_a_suspended_node_is_stopped(lab: Lab) -> None:
         check_one_owner(outside(lab, 3, "redis-server"))
         lab.heal()
         until_whole(lab, "cache")
+        shell(lab, 2, "redis-server --dir /var/lib/redis/quorate --port 7000 --daemonize yes")
+        until_status(lab, STOPPED, "Redis", "node2")
+        assert outside(lab, 2, "redis-server") == [], "also a server of root"
+        until_whole(lab, "cache")
 
 
 def test_container_with_copies_is_reported_and_stopped_after_podman_restart(lab: Lab) -> None:

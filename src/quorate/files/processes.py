@@ -6,7 +6,6 @@ A process chooses its name and its arguments. It cannot choose its real user, it
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import signal
 from collections.abc import Collection, Iterator
@@ -16,9 +15,9 @@ from typing import Final
 
 from quorate.files.control_groups import SANDBOX_PREFIX, control_group_of
 
-_LIBC: Final = ctypes.CDLL(None)
 _EXITING: Final = 4
-"""PF_EXITING, in the flags of a process."""
+_KERNEL_THREAD: Final = 0x200000
+"""PF_EXITING and PF_KTHREAD, in the flags of a process."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,8 +29,8 @@ class Process:
     parent: int
     user: int
     """The real user, which a setuid program does not change."""
-    group: int
     name: str
+    is_kernel_thread: bool
     is_dying: bool
     """True if the process never runs its program again. It may still wait for a disk."""
 
@@ -46,16 +45,6 @@ class Process:
     def arguments(self) -> list[str]:
         """Return the command line. Read it only for a trusted user: a process can forge it, and block the reader."""
         return os.fsdecode(Path(f"/proc/{self.pid}/cmdline").read_bytes()).split("\0")
-
-    @contextlib.contextmanager
-    def rights(self) -> Iterator[None]:
-        """Let this thread open files as the user of the process. So it needs no CAP_SYS_PTRACE to look at it."""
-        group, user = _LIBC.setfsgid(self.group), _LIBC.setfsuid(self.user)
-        try:
-            yield
-        finally:
-            _LIBC.setfsuid(user)
-            _LIBC.setfsgid(group)
 
 
 def read_process(pid: int) -> Process | None:
@@ -74,8 +63,8 @@ def read_process(pid: int) -> Process | None:
         start_ticks=int(fields[19]),
         parent=int(fields[1]),
         user=int(status[b"Uid"].split()[0]),
-        group=int(status[b"Gid"].split()[0]),
         name=os.fsdecode(head.partition(b"(")[2]),
+        is_kernel_thread=bool(int(fields[6]) & _KERNEL_THREAD),
         is_dying=bool(is_killed or int(fields[6]) & _EXITING),
     )
 

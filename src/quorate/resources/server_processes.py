@@ -41,6 +41,11 @@ class ServerKey(Value, frozen=True):
     place: str
     user: str = ""
 
+    @property
+    def users(self) -> tuple[str, ...]:
+        """The users who can run this server. PostgreSQL refuses to run as root."""
+        return (self.user, "root") if self.type == "redis" else (self.user,)
+
     @staticmethod
     def of(kind: str, resource_id: str, properties: Mapping[str, PropertyValue]) -> ServerKey:
         """Return the key for a resource with one of the types in `FINDERS`."""
@@ -88,27 +93,18 @@ def user_ids(names: Collection[str]) -> set[int]:
 
 
 def find_server(key: ServerKey) -> FoundServer | None:
-    """Return the server with this key, among all processes of its user."""
-    users = user_ids((key.user, "root" if key.type == "redis" else ""))  # PostgreSQL refuses to run as root
+    """Return the server with this key, among all processes of its users."""
+    users = user_ids(key.users)
     candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
     return FINDERS[key.type](key, [one for one in candidates if one.user in users])
 
 
 def _working_in(folder: str, is_server: Callable[[str], object], candidates: Sequence[Process]) -> tuple[Process, ...]:
     """Return the processes of a server whose working directory is `folder`, the main process first."""
-
-    def directory(process: Process) -> os.stat_result | None:
-        return process.directory() if is_server(process.executable()) else None
-
     found = {}
     for process in candidates:
         with contextlib.suppress(OSError):  # the process has exited, or there are no data
-            try:
-                used = directory(process)
-            except PermissionError:
-                with process.rights():
-                    used = directory(process)
-            if used is not None and os.path.samestat(used, Path(folder).stat()):
+            if is_server(process.executable()) and os.path.samestat(process.directory(), Path(folder).stat()):
                 found[process.pid] = process
     return tuple(sorted(found.values(), key=lambda one: (one.parent in found, one.start_ticks)))
 

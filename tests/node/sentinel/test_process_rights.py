@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from real_nodes.one_node import Node
 
-from quorate.adapters.process.capabilities import NEVER_NEEDED, NOT_FOR_THE_DATABASE, NOT_FOR_THE_SERVICE
+from quorate.adapters.process.capabilities import NEVER_NEEDED, NOT_FOR_THE_DATABASE
 from quorate.node.config.paths import ROOT_ENVIRONMENT
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -87,7 +87,7 @@ def test_database_process_can_write_only_its_data_folder(node: Node) -> None:
 
 def test_service_process_lacks_the_capabilities_that_it_does_not_need(node: Node) -> None:
     everything = capabilities(os.getpid(), "CapBnd")
-    assert capabilities(node.process("quorate.node.service.service"), "CapBnd") == everything - NOT_FOR_THE_SERVICE
+    assert capabilities(node.process("quorate.node.service.service"), "CapBnd") == everything - NEVER_NEEDED
 
 
 def test_programs_of_resources_can_have_capabilities_that_their_host_lacks(node: Node) -> None:

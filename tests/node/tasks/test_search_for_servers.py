@@ -23,6 +23,7 @@ from quorate.model.maintenance import Maintenance
 from quorate.model.nodes import ClusterSpec
 from quorate.model.resources.replication import Adoption, ReplicationRecord
 from quorate.node.tasks.unmanaged_servers import GRACE_S, JOIN_LIMIT_S, SHOWN_S, UnmanagedServerTask
+from quorate.resources.server_processes import REDIS_IDENTITY
 
 
 class Node:
@@ -111,6 +112,16 @@ async def test_another_user_cannot_imitate_the_server(node: Node) -> None:
     with lookalike("postgres", node.data, user=65_534) as imitation:
         assert await node.search(0, 0, GRACE_S) == []
         assert lives(imitation.pid)
+
+
+@pytest.mark.root
+async def test_redis_of_root_is_stopped_although_the_resource_has_another_user(node: Node) -> None:
+    (node.data / REDIS_IDENTITY).parent.mkdir()
+    (node.data / REDIS_IDENTITY).write_text("7")
+    node.cluster.resource("db", type="redis", properties={"data_folder": str(node.data), "user": "nobody"})
+    with lookalike("redis-server", node.data) as server:
+        await node.search(0, 0, GRACE_S)
+        assert not lives(server.pid)
 
 
 async def test_node_that_boots_without_the_database_still_stops_the_server(node: Node, tmp_path: Path) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 from typing import Final
 
 _NET_BIND_SERVICE: Final = 10
-_SYS_PTRACE: Final = 19
 
 NEVER_NEEDED: Final = frozenset(
     {
@@ -28,12 +27,9 @@ NEVER_NEEDED: Final = frozenset(
         40,  # CHECKPOINT_RESTORE: choose process ids
     }
 )
-"""The capabilities for system calls that neither the service, nor a fence agent, nor a resource host makes."""
-NOT_FOR_THE_SERVICE: Final = NEVER_NEEDED | {_SYS_PTRACE}
-"""The capabilities that are taken from the service.
+"""The capabilities for system calls that neither the service, nor a fence agent, nor a resource host makes.
 
-With SYS_PTRACE the service could take the other capabilities from another process. Resource hosts use SYS_PTRACE to see
-which program a pid file names.
+They keep SYS_PTRACE, to read the executable and the working directory of other processes (decision 0298).
 """
 NOT_FOR_THE_DATABASE: Final = frozenset(range(64)) - {_NET_BIND_SERVICE}
 """The capabilities that are taken from the member of the cluster database. The member keeps only the capability to use

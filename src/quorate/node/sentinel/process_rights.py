@@ -67,7 +67,7 @@ class ProcessRights:
             self._confine_console()
         elif child.essential:
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
-                _forbid(capabilities.NOT_FOR_THE_SERVICE)
+                _forbid(capabilities.NEVER_NEEDED)
         # A resource host keeps all its rights. If it lost a right, the programs of resources would lose that right,
         # too.
         if refused:

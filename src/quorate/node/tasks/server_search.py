@@ -23,10 +23,10 @@ class ServerSearch:
         """True if the last search had no result."""
         self._kind, self._sentinel = kind, sentinel
         self._thread = DiskWork("a disk or the user database", limit_s)
-        self._users: dict[str, set[int]] = {}
+        self._users: dict[tuple[str, ...], set[int]] = {}
         self._users_until_s = 0.0
         self._processes: dict[tuple[int, int, int], Process | None] = {}
-        """The processes that were read already. None stands for one of the cluster."""
+        """The processes that were read already. None stands for one of the cluster or the kernel."""
 
     async def run(self, servers: Mapping[str, ServerKey]) -> dict[str, FoundServer]:
         """Return those of the servers that have this type and run, by resource."""
@@ -42,9 +42,9 @@ class ServerSearch:
         return found
 
     def _find(self, servers: Mapping[str, ServerKey]) -> dict[str, FoundServer]:
-        names = {key.user for key in servers.values()}
+        names = {key.users for key in servers.values()}
         if names != set(self._users) or boot_time_s() >= self._users_until_s:
-            self._users = {name: user_ids((name,)) for name in names}
+            self._users = {users: user_ids(users) for users in names}
             self._users_until_s = boot_time_s() + USERS_VALID_S
         present = set(processes_of({user for ids in self._users.values() for user in ids}))
         known = {entry: one for entry, one in self._processes.items() if entry in present}
@@ -53,10 +53,10 @@ class ServerSearch:
             if process is None or process.is_dying or process.user != entry[1]:
                 continue
             if (managed := is_managed(process, self._sentinel)) is not None:
-                known[entry] = None if managed else process
+                known[entry] = None if managed or process.is_kernel_thread else process
         found = {}
         for resource, key in servers.items():
-            candidates = [one for one in known.values() if one is not None and one.user in self._users[key.user]]
+            candidates = [one for one in known.values() if one is not None and one.user in self._users[key.users]]
             if (server := FINDERS[key.type](key, candidates)) is not None:
                 found[resource] = server
         self._processes = {} if found else known  # no signal relies on an older reading
