@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit_cases import REDIS_FOLDER, REDIS_FOR_AGENT
 from real_nodes.built_packages import ROOT, build_package, bundled_etcd, execute, install
 from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
+from quorate.lab.plan import SHARED_POINT
+from quorate.lab.type_check.replicas import ADDRESS
 from quorate.node.etcd.release_check import version_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
@@ -46,13 +51,31 @@ def move_to_each(lab: Lab, asked: int) -> None:
         assert f"node{target}" in execute(lab, target, "quorate group show app")
 
 
-def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path: Path) -> None:
-    former = build_package(tmp_path, FORMER, "--local", sources=former_sources(tmp_path / "former"))
-    newer = build_package(tmp_path, NEWER)
+@pytest.fixture(scope="module")
+def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("former")
+    return build_package(folder, FORMER, "--local", sources=former_sources(folder / "sources"))
+
+
+@pytest.fixture(scope="module")
+def newer(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build_package(tmp_path_factory.mktemp("newer"), NEWER)
+
+
+@contextlib.contextmanager
+def cluster_of(package: Path) -> Iterator[Lab]:
     with with_systemd("releases", 3) as lab:
         for number in (1, 2, 3):
-            install(lab, number, former)
+            install(lab, number, package)
         lab.recipe(lambda _: None).bring_up()
+        try:
+            yield lab
+        finally:
+            print(execute(lab, 1, "quorate status; quorate history list; true"))
+
+
+def test_two_releases_work_together_until_every_node_uses_the_newer_one(former: Path, newer: Path) -> None:
+    with cluster_of(former) as lab:
         execute(lab, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
         execute(lab, 1, "quorate group start app --wait")
         monitor = "quorate alert create monitor --webhook http://127.0.0.1:9/ --alive-every 1h"
@@ -72,3 +95,68 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
         move_to_each(lab, 2)
         assert "error" not in execute(lab, 1, "quorate status")
         execute(lab, 1, f"quorate cluster upgrade-level && {monitor}")
+
+
+def until_replicated(lab: Lab) -> None:
+    def is_whole(name: str) -> bool:
+        group = json.loads(execute(lab, 1, f"quorate group show {name} --json; true"))
+        roles = sorted(one["role"] for one in (group.get("replication") or {}).get("replicas", ()))
+        return group.get("state") == "online" and roles == ["complete", "complete", "primary"]
+
+    until("all replicas count", lambda: is_whole("db") and is_whole("cache"), LIMIT_S)
+
+
+def sql(lab: Lab, statement: str) -> str:
+    return execute(lab, 1, f'timeout 60 psql -U postgres -XAtq -h {ADDRESS} -c "{statement}"').strip()
+
+
+def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(former: Path, newer: Path) -> None:
+    """The standby of the agent shares its resource host with a program, so this host outlives the upgrade."""
+    with cluster_of(former) as lab:
+        for number in (1, 2, 3):
+            execute(lab, number, f"{REDIS_FOR_AGENT} install -d -o postgres {SHARED_POINT}/backups")
+        for words in (
+            (
+                f"add db --preferred node1 --postgresql --address {ADDRESS}/24 'access=host all all all trust' "
+                f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4,repo1-bundle=y"
+            ),
+            "group create cache --preferred node1",
+            (
+                "resource create redis --group cache --type ocf-replicated:heartbeat:redis --acceptable-loss any "
+                f"--set config={REDIS_FOLDER}/redis.conf"
+            ),
+            "group create app --preferred node3",
+            f"resource create sleeper --group app {A_PROGRAM}",
+            "group start app --wait",
+            "group start cache --wait",
+        ):
+            execute(lab, 1, f"quorate {words}")
+        until_replicated(lab)
+        until("the first backup", lambda: "full" in execute(lab, 1, "quorate postgresql backups db"), LIMIT_S)
+        first = json.loads(execute(lab, 1, "quorate postgresql backups db --json"))["backups"][0]["name"]
+        sql(lab, "CREATE TABLE written AS SELECT 0 AS number")
+        execute(lab, 1, "redis-cli -e set a 7")
+        for number in (3, 2, 1):
+            started = sql(lab, "SELECT pg_postmaster_start_time()")
+            install(lab, number, newer)
+            execute(lab, number, "quorate node upgrade --wait")
+            until_replicated(lab)
+            assert sql(lab, "SELECT pg_postmaster_start_time()") == started
+            if number == 3:
+                execute(lab, 1, "quorate group move cache --to node3 --wait")
+                redis = execute(lab, 3, "pidof redis-server")
+                execute(lab, 1, "quorate group move app --to node1 --wait")
+                for target in (3, 1):  # to the newer release, and back
+                    execute(lab, 1, f"quorate group move db --to node{target} --wait")
+                    until_replicated(lab)
+                assert execute(lab, 3, "pidof redis-server") == redis
+            sql(lab, f"INSERT INTO written VALUES ({number})")
+        execute(lab, 1, "quorate cluster upgrade-level && quorate resource set db/server verify_schedule=@yearly")
+        for number in (1, 3):
+            execute(lab, 2, f"quorate node restart node{number} --wait")
+            until_replicated(lab)
+        until("a verification", lambda: "ago, verified" in execute(lab, 1, "quorate group show db"), LIMIT_S)
+        assert "database_backup_problem" not in execute(lab, 1, "quorate status --json")
+        execute(lab, 1, f"quorate postgresql restore db --yes --backup {first}")
+        assert sql(lab, "SELECT count(*) FROM written") == "4"
+        assert execute(lab, 1, "redis-cli get a").strip() == "7"

@@ -28,6 +28,7 @@ from quorate.adapters.process.launcher import Launcher
 from quorate.adapters.sealing import read_keyring_file
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import complete_properties
+from quorate.model.versions import RELEASE
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
@@ -180,6 +181,7 @@ class Runner:
             ),
             highest_tokens=dict(self._highest_tokens),
             locks={own: sorted(locks) for own, one in self._instances.items() if (locks := one.reports.locks)},
+            release=RELEASE,
         )
 
     # What instances ask for (context.ResourceHost)

@@ -373,6 +373,8 @@ class InventoryReport(_Message, frozen=True, tag="inventory_report"):
     highest_tokens: dict[str, int]
     locks: dict[str, list[str]] = {}
     """The locks that programs have taken, by resource."""
+    release: int = 3
+    """The release of the host, which can be older than that of the service. Version 1.0.0 does not send it."""
 
 
 class CommandRefused(_Message, frozen=True, tag="command_refused"):

@@ -14,6 +14,7 @@ from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
 from quorate.control.queries.objects import show_node
 from quorate.control.queries.status import cluster_status
+from quorate.core.membership.versions import level_problems
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.enrolment import EnrolmentRequest
@@ -139,3 +140,8 @@ async def test_property_that_version_1_0_does_not_know_needs_the_next_level(worl
     await upgrade(world)
     await run(world, lambda view, made: create_receiver(view, monitor, made))
     assert "alerts_only_heartbeats" in {one.code for one in cluster_status(world).problems}
+
+
+async def test_property_that_postgresql_had_in_version_1_0_needs_no_level(world: NodeInMemory) -> None:
+    kinds = ("postgresql", "file_system", "replicated_disk")
+    assert [len(level_problems(world.view, kind, ["disk_timeout_ms"])) for kind in kinds] == [0, 1, 1]

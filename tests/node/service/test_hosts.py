@@ -19,6 +19,7 @@ from quorate.core.authority.messages import Order
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST
 from quorate.core.group_run import BringOnline, Command, End, TakeOffline
+from quorate.core.replication.replica import Open, Seal
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, decode, encode, replace
@@ -28,7 +29,7 @@ from quorate.model.records import Change, KeyValue, Position, Put
 from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSpec, ResourceFact, ResourceSpec
 from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.decisions.loop import ServiceDecisions
-from quorate.node.service.decisions.outputs import SHARED, HostCommand, NeedHost, StoreRequest
+from quorate.node.service.decisions.outputs import SHARED, HostCommand, NeedHost, ReplicaOrder, StoreRequest
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.run_loop import RunLoop
 from quorate.wire import host_channel as channel
@@ -444,3 +445,26 @@ async def test_delayed_start_is_sent_only_while_lease_and_assignment_are_valid(t
         waits.requested_state, waits.known = "online", False
         loop.command_not_sent(command.spec, "")
         assert not waits.known, "the next inventory tells"
+
+
+async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path: Path) -> None:
+    """Two instances would drive one DRBD device, and the former host would end it under the primary."""
+    async with AsyncExitStack() as last, restarted(tmp_path, {}) as node:
+        last.callback((await asyncio.start_unix_server(node.accept_own, tmp_path / "own-former-1.sock")).close)
+        properties = {"port": 7789, "disk_timeout_ms": 5000}
+        disk = ResourceSpec(
+            id="d", name="d", type="replicated_disk", group="x", is_replicated=True, properties=properties
+        )
+        node.own = BOTH | {"d": "offline"}
+        node.fleet.running({"host-own-former-1": 7})
+        node.read_store()
+        node.loop.watched(Position(1, 40), [Change(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
+        await node.until_adopted()
+        for step in (Open(), Seal(number=1)):
+            node.fleet.tell_replica(ReplicaOrder(disk, step))
+        node.fleet.prepare((disk,))
+        node.fleet.command(BringOnline(disk, 9))
+        await until(lambda: channel.Online("d", 9) in (*node.heard, *node.own_heard))
+        assert node.heard == []
+        (opened,) = (one for one in node.own_heard if isinstance(one, channel.Open) and one.resource_id == "d")
+        assert opened.properties == {"port": 7789}, "this host would refuse all changes with an unknown property"

@@ -63,7 +63,7 @@ def create_receiver(
     settings = {field: getattr(request, field) for field in SETTINGS}
     receiver = AlertReceiver(name=request.name, since_s=change_context.at_s, **settings)
     problems = name_problems(request.name, "name") + receiver_problems(receiver, request.secrets)
-    problems += level_problems(view, filter(settings.get, settings))
+    problems += level_problems(view, "alert receiver", filter(settings.get, settings))
     if request.name.casefold() in view.alert_receivers:
         problems.append(name_taken("alert_receiver", request.name, "name"))
     if problems:
@@ -149,7 +149,7 @@ def change_receiver(
     new_secrets = {**dict.fromkeys(unused), **request.secrets}
     secrets = {**dict.fromkeys(receiver.secrets, ""), **new_secrets}
     problems = receiver_problems(changed, [one for one, value in secrets.items() if value is not None])
-    problems += level_problems(view, filter(given.get, given))
+    problems += level_problems(view, "alert receiver", filter(given.get, given))
     if problems:
         raise Refused(problems)
     changed = with_secrets(changed, new_secrets, change_context)

@@ -145,7 +145,7 @@ def create_resource(
         request = replace(request, properties=read_properties(manifest, named))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
-        problems += level_problems(view, request.properties)
+        problems += level_problems(view, manifest.name, request.properties)
         problems += check_properties(manifest, request.properties, sealed=later_secrets, common=_COMMON_NAMES)
         problems += instance_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name) + _outdated_code(view, request.type, manifest)
@@ -228,7 +228,7 @@ def change_resource(
         request = replace(request, properties=read_properties(manifest, named))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
-        problems += level_problems(view, request.properties)
+        problems += level_problems(view, manifest.name, request.properties)
         # A secret can be removed also if a newer version of the type does not have this property any more.
         removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
         secrets = {**removed, **secret_values(manifest, request.properties)}

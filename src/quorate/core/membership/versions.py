@@ -13,7 +13,12 @@ from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, error
 from quorate.model.versions import Software
 
-PROPERTY_LEVELS: Final = {"alive_every_s": 4, "disk_timeout_ms": 4, "verify_schedule": 4}
+PROPERTY_LEVELS: Final = {
+    ("alert receiver", "alive_every_s"): 4,
+    ("file_system", "disk_timeout_ms"): 4,
+    ("postgresql", "verify_schedule"): 4,
+    ("replicated_disk", "disk_timeout_ms"): 4,
+}
 """The functional level from which all nodes know each of the properties that are newer than version 1.0."""
 
 
@@ -52,12 +57,16 @@ def functional_level(view: ClusterView) -> int:
     return view.cluster.record.functional_level if view.cluster is not None else 1
 
 
-def level_problems(view: ClusterView, names: Iterable[str]) -> list[Problem]:
+def newer_properties(kind: str, names: Iterable[str], release: int) -> list[str]:
+    """Return those properties of a resource type or another kind of object that a release does not know."""
+    return [name for name in names if release < PROPERTY_LEVELS.get((kind, name), 0)]
+
+
+def level_problems(view: ClusterView, kind: str, names: Iterable[str]) -> list[Problem]:
     """Return a problem for each of these properties that a node with an older release would not know."""
     return [
-        error("property_needs_level", where=name, property=name, level=PROPERTY_LEVELS[name])
-        for name in names
-        if functional_level(view) < PROPERTY_LEVELS.get(name, 0)
+        error("property_needs_level", where=name, property=name, level=PROPERTY_LEVELS[kind, name])
+        for name in newer_properties(kind, names, functional_level(view))
     ]
 
 

@@ -9,11 +9,13 @@ from pathlib import Path
 from typing import Final
 
 from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.core.membership.versions import newer_properties
 from quorate.core.replication.replica import Promotion
-from quorate.model.base import LocalValue
+from quorate.model.base import LocalValue, replace
 from quorate.model.resources.node_values import values_on
 from quorate.model.resources.probation import check_id_of
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
+from quorate.model.versions import RELEASE
 from quorate.wire import host_channel as channel
 
 CONTROL_LIMIT_S: Final = 8.0
@@ -84,6 +86,7 @@ class HostConnection:
         self.former: frozenset[str] = frozenset()
         """The former value of `present`, while a report of all resources is processed; otherwise empty."""
         self._path = folder / f"{name}.sock"
+        self._release = RELEASE
         self._open_resources: set[str] = set()
         """The resources that are open in the host, online or not. The host is told if such a resource changes."""
         self._find_related_names = related_names
@@ -149,6 +152,7 @@ class HostConnection:
                 self.present = self.present - {resource} if state.value in STOPPED_STATES else self.present | {resource}
                 self._seen(resource, state.value, detail, flags_of(report))
             case channel.InventoryReport(states=present, locks=locks):
+                self._release = report.release
                 self._locks_reported(self.name, locks)
                 self._awaiting_online.clear()
                 # The host has only the resources that it lists; in case of doubt, Open is sent again.
@@ -282,6 +286,9 @@ class HostConnection:
         return channel.ControlAnswer(request, problem="the resource is busy, or its host does not answer")
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
+        if unknown := newer_properties(spec.type, spec.properties, self._release):  # it would refuse all changes
+            spec = replace(spec, properties={name: one for name, one in spec.properties.items() if name not in unknown})
+            self._logged(spec.id, "warning", f"{', '.join(unknown)} has no effect before `quorate node restart`")
         wanted = open_message(spec, self._find_related_names(spec), maintained=maintained)
         if self._writer is not None and self._opened.get(spec.id) != wanted:
             self._opened[spec.id] = wanted

@@ -150,7 +150,7 @@ class HostConnections:
         match command:
             case BringOnline(spec=spec, is_restart=is_restart):
                 self._restarts[spec.id] += is_restart
-                self.connection(host_of(spec)).send(command)
+                self._host_for(spec).send(command)
             case Respecify(spec=spec):
                 for connection in self._connections_with(spec.id):
                     connection.send(command)
@@ -163,6 +163,18 @@ class HostConnections:
                         )  # the host must know the present action for a failed stop
                     connection.send(command)
 
+    def _host_for(self, spec: ResourceSpec) -> HostConnection:
+        """Return the host in which a resource starts.
+
+        A replica stays in the host that has it open, until that host ends. Its standby runs there although its state
+        is offline, and two instances would work on the same data.
+        """
+        specified = self.connection(host_of(spec))
+        if not spec.is_replicated:
+            return specified
+        holders = (one for one in self._connections.values() if spec.id in one.open_resources)
+        return max(holders, key=lambda one: spec.id in one.present, default=specified)
+
     def announce_addresses(self) -> None:
         """Let the hosts announce all service addresses of this node to the neighbours again."""
         known = self._decisions.view.resources
@@ -174,11 +186,10 @@ class HostConnections:
     def tell_replica(self, wanted: ReplicaOrder) -> None:
         """Tell the host of a replicated resource what its replica must do now."""
         spec, view = wanted.spec, self._decisions.view
-        specified = self.connection(host_of(spec))
+        connection = self._host_for(spec)
         if self._former_hosts_missing():  # the primary may run there
             self._waiting_replicas.add(spec.id)
             return
-        connection = next((one for one in self._connections.values() if spec.id in one.present), specified)
         known = view.assignments.get(spec.group)
         number = known.record.number if known is not None else 0
 
@@ -252,7 +263,8 @@ class HostConnections:
     def prepare(self, specs: tuple[ResourceSpec, ...]) -> None:
         """Tell the hosts that the given resources may soon come online on this node."""
         for spec in specs:
-            self.connection(host_of(spec)).prepare(spec)
+            if not self._former_hosts_missing():
+                self._host_for(spec).prepare(spec)
 
     async def search(self, resource: str, *, may_stop: bool) -> str | None:
         """Return what the agent of a resource finds on this node, or "". Return None if it cannot be asked now."""
@@ -291,7 +303,7 @@ class HostConnections:
         if connections:
             return connections
         known = self._decisions.view.resources.get(resource)
-        return [self.connection(host_of(known.record) if known else SHARED)]
+        return [self._host_for(known.record) if known else self.connection(SHARED)]
 
     def _state_reported(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags) -> None:
         self._delayed_reports.pop(resource, None)  # the new report replaces a delayed one
