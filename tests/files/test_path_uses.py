@@ -164,6 +164,8 @@ def test_change_warns_about_the_paths_that_root_would_use(
         "sh -c 'cd DIR && ./run'",
         "sh -c '. DIR/run'",
         "env SCRIPT",
+        "sh -c 'A=$(cat /tmp/a; echo $(id)); DIR/run --host `cat /tmp/b`'",
+        "sh -c 'export PATH=$PATH:/opt/bin; sh DIR/run'",
         "perl -W DIR/run",
         "ionice --class idle flock LOCK DIR/run",
         "time -f %e -ao /tmp/times DIR/run",

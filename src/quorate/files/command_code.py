@@ -39,6 +39,7 @@ MAX_DEPTH: Final = 12
 _NO_PROGRAM: Final = re.compile(r"-.*|\w+=.*|[0-9][\w.,-]*|exec|", re.DOTALL)
 """What stands between a wrapper and its program: options, variables and numbers."""
 _SIMPLE_COMMAND: Final = re.compile(r"""(?:[^;&|'"\\]|(?<=>)[&|]|&(?=>)|\\.|'[^']*'?|"(?:[^"\\]|\\.)*"?)+""")
+_SUBSTITUTION: Final = re.compile(r"\$\([^()]*\)|`[^`]*`")
 _EXPANDED: Final = re.compile(r"[$`]|^[~(<>{]")
 """Finds the words whose meaning only a shell knows."""
 
@@ -59,6 +60,11 @@ class CodeSearch:
     folder: Path
     search_path: str
     depth: int = 0
+
+    def with_path(self, assignment: str) -> CodeSearch:
+        """Return the search after an assignment such as `PATH=$PATH:/opt/bin`."""
+        folders = assignment.removeprefix("PATH=").replace("${PATH}", "$PATH")
+        return replace(self, search_path=folders.replace("$PATH", self.search_path, 1))
 
     def of_command(self, arguments: Sequence[str]) -> Iterator[Path]:
         """Yield each file that may be executed, also if it is missing now. The first argument is a path."""
@@ -83,7 +89,7 @@ class CodeSearch:
             if name == "env" and (before in {"-C", "--chdir"} or word.startswith("--chdir=")):
                 search = replace(search, folder=search.folder / word.removeprefix("--chdir="))
             elif word.startswith("PATH="):
-                search = replace(search, search_path=word.removeprefix("PATH="))
+                search = search.with_path(word)
             elif _NO_PROGRAM.fullmatch(word) or (before and re.fullmatch(WRAPPERS.get(name, ""), before)):
                 continue
             elif awaits_lock_file:
@@ -121,14 +127,16 @@ class CodeSearch:
 
     def of_shell_line(self, text: str) -> Iterator[Path]:
         """Follow a line of simple commands. Variables, loops and further lines would need a shell."""
-        search = self
+        search, line = self, text.strip().partition("\n")[0]
+        for _ in range(MAX_DEPTH):
+            line = _SUBSTITUTION.sub("$RESULT", line)
         with contextlib.suppress(ValueError):  # a quotation goes on in the next line
-            for command in _SIMPLE_COMMAND.findall(text.strip().partition("\n")[0]):
+            for command in _SIMPLE_COMMAND.findall(line):
                 match shlex.split(command):
                     case ["cd", folder]:
                         search = replace(search, folder=search.folder / ("/" if _EXPANDED.search(folder) else folder))
                     case [word] | ["export", word] if word.startswith("PATH="):
-                        search = replace(search, search_path=word.removeprefix("PATH="))
+                        search = search.with_path(word)
                     case ["." | "source", *rest] | [*rest] if "$(" not in command and "`" not in command:
                         yield from search.of_wrapper(rest)
                     case _:
