@@ -209,20 +209,26 @@ def start_daemon(folder: Path, command: str) -> int:
     return int(subprocess.run(("sh", "-c", script), cwd=folder, stdout=subprocess.PIPE, check=True).stdout)
 
 
-@pytest.mark.parametrize("successor", ["daemon 60", "daemon 61", "other 60"])
-async def test_empty_sandbox_is_a_failure_only_if_its_daemon_runs_outside(tmp_path: Path, successor: str) -> None:
+@pytest.mark.parametrize(
+    ("first", "successor", "fails"),
+    [
+        ("daemon", "daemon 61", True),
+        ("daemon", "other 60", False),
+        ("perl", "perl 60", True),
+        ("perl", "perl 61", False),
+    ],
+)
+async def test_empty_sandbox_is_a_failure_only_if_its_daemon_runs_outside(
+    tmp_path: Path, first: str, successor: str, *, fails: bool
+) -> None:
     daemons = OwnDaemons()
-    own = await in_thread(start_daemon, tmp_path, "daemon 60")
+    own = await in_thread(start_daemon, tmp_path, f"{first} 60")
     await daemons.check(SandboxWith(own))
     os.kill(own, signal.SIGKILL)
     daemons.note_exit()
     pid = await in_thread(start_daemon, tmp_path, successor)
     try:
-        with (
-            pytest.raises(ResourceFailed, match=f"process {pid}")
-            if successor == "daemon 60"
-            else contextlib.nullcontext()
-        ):
+        with pytest.raises(ResourceFailed, match=f"process {pid}") if fails else contextlib.nullcontext():
             await daemons.check(SandboxWith())
     finally:
         os.kill(pid, signal.SIGKILL)

@@ -10,6 +10,7 @@ import contextlib
 import os
 from typing import Final
 
+from quorate.files.command_code import INTERPRETER, WRAPPERS
 from quorate.files.listening import process_ids
 from quorate.files.processes import Process, is_managed, read_process
 from quorate.model.shown_text import printable_text
@@ -18,6 +19,7 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import Sandbox
 from quorate.sdk.resource_type import ResourceFailed
 
+TOOLS: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
 LOOKS: Final = 3
 """So many checks note the daemons. A wrapper can execute the real program after the start has returned."""
 OVERLAP_S: Final = 5.0
@@ -71,8 +73,12 @@ def _kind(process: Process) -> tuple[int, str] | None:
 
 
 def _command(process: Process) -> tuple[str, ...]:
-    """Return the command line without the folder of the program. Many unrelated processes run sh or python."""
+    """Return the command line of a program that many unrelated processes run, such as sh or python.
+
+    Return nothing for others: a daemon stays the same with other arguments, as after `haproxy -sf`.
+    """
     with contextlib.suppress(OSError):
-        program, *words = process.arguments()
-        return program.rpartition("/")[2].strip(), *filter(None, words)
+        if INTERPRETER.fullmatch(name := process.executable()) or name in {*WRAPPERS, *TOOLS}:
+            program, *words = process.arguments()
+            return program.rpartition("/")[2].strip(), *filter(None, words)
     return ()
