@@ -203,4 +203,18 @@ async def test_copy_with_its_own_first_repository_does_not_write_to_the_second_o
     await rehearse(replicas)
     change(replicas[3], backup_options=[f"repo1-path={replicas.folder}/own", f"repo2-path={second}"])
     await problem_with(replicas[3], "on n1 writes to repo2")
+    await replicas[1].offline()
+    next(second.glob("archive/main/*/quorate.writer")).unlink()  # version 1.0.0 did not write it
+    with pytest.raises(ResourceFailed, match="another resource writes to repo2"):
+        await job(replicas[3], "backup")
     assert not list(second.glob("archive/main/*/00000002*"))
+
+
+async def test_second_repository_can_be_added_later(replicas: Replicas) -> None:
+    first, second = use_repository(replicas), replicas.folder / "second"
+    await begin(replicas)
+    change(replicas[1], backup_options=[f"repo1-path={first}", f"repo2-path={second}", "compress-type=lz4"])
+    await problem_with(replicas[1], "repo2 is empty")
+    await job(replicas[1], "take")
+    await job(replicas[1], "archive")
+    assert list(second.glob("archive/main/*/00000001*/*"))

@@ -145,7 +145,7 @@ class Keeper:
                 self._context.log("an administrator has made this resource the repository's writer", level="warning")
                 allowed, record = "write", replace(record, backup="")
             if allowed == "write":
-                await self._require_further(record, log, origin, takes=takes)
+                await self._require_further(record, log, origin, takes=takes, is_new=not catalog.databases)
                 catalog, writer = await self._claim(record, catalog, writer, log, origin)
                 await self._count_backups(record, catalog, writer, log)
                 if finds_gaps or not self._is_whole or running_time_s() >= self._gaps_due_s:
@@ -171,8 +171,14 @@ class Keeper:
         await self._repository.let_archiver("wait")
         raise ResourceFailed(why)
 
-    async def _require_further(self, record: BackupRecord, log: PrimaryLog, origin: Origin, *, takes: bool) -> None:
-        """Refuse if a further repository has another writer, because pgBackRest archives into all of them."""
+    async def _require_further(
+        self, record: BackupRecord, log: PrimaryLog, origin: Origin, *, takes: bool, is_new: bool
+    ) -> None:
+        """Refuse if a further repository has another writer, because pgBackRest archives into all of them.
+
+        An empty one may be a share that is not mounted. It begins only with `takes`, or if the first one `is_new`, too.
+        """
+        empty = 0
         for further in self._repository.further():
             try:
                 catalog = await further.catalog()
@@ -181,6 +187,7 @@ class Keeper:
                 if self.writes:  # the archiver reports the outage
                     continue
                 raise
+            empty = empty if catalog.databases or is_new else further.number
             if access(BackupRecord(writer=record.writer), writer, catalog, log.data, origin) == "write":
                 continue
             if not takes:
@@ -190,6 +197,13 @@ class Keeper:
                 )
             await self._require_continuation(further, catalog, writer, log, origin)
             self.writes = False  # so the writer is recorded again
+        if empty and not takes:
+            await self._keep_wal(
+                f"repo{empty} is empty, so WAL fills the disk; mount its share, or begin it with {TAKE}"
+            )
+        if empty:
+            await self._repository.run("stanza-create")
+            self.writes = False
 
     async def _only_read(self, writer: str) -> None:
         """`writer` is empty if the repository has another database."""

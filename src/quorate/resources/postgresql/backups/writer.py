@@ -31,7 +31,7 @@ class Writer(Value, frozen=True, kw_only=True):
 
 def name_of(writer: Writer | None) -> str:
     """Return how people know the writer."""
-    return printable_text(writer.name)[:100] if writer is not None else "another resource"
+    return printable_text(writer.name)[:100] if writer is not None else "perhaps another resource"
 
 
 def is_own_database(catalog: Catalog, data: str, origin: Origin) -> bool:
@@ -56,7 +56,8 @@ def access(
         return "write" if any(one.shown.name == record.backup for one in catalog.backups) else "missing"
     # Version 1.0.0 recorded no writer. A resource that began with other data has got these from the repository.
     began_here = origin == Origin() or (bool(origin.given_up) and known.issuperset(origin.given_up))
-    return "write" if began_here or not catalog.backups else "read"
+    is_used = bool(catalog.backups) or any(one.newest_file for one in catalog.databases)  # repo2 gets only WAL
+    return "read" if is_used and not began_here else "write"
 
 
 def is_reader(record: BackupRecord, writer: Writer | None) -> bool:
