@@ -233,6 +233,17 @@ def test_virtual_machine_that_is_started_by_hand_does_not_run_twice(lab: Lab) ->
         assert machines() != [2]
         assert until_whole(lab, "guest") == 3
 
+        resource = shown(lab, "resource", "list", "guest")["resources"][0]["id"]
+        cluster(lab, f"resource maintenance {resource} --reason 'migration by hand'")
+        shell(lab, 3, "virsh destroy guest")
+        shell(lab, 2, "virsh create /run/guest.xml")
+        until_status(lab, RUNS, "machine guest", "node2")
+        cluster(lab, f"resource maintenance {resource} --off")
+        until("node3 notices", lambda: shown(lab, "group", "show", "guest")["state"] != "online", LIMIT_S)
+        assert machines() == [2], "it is the only one"
+        shell(lab, 2, "virsh destroy guest")
+        assert until_whole(lab, "guest") == 3
+
         lab.cut(3, "others")
         until("the lease has expired", lambda: not machines(), LIMIT_S)
         until("libvirt knows that", lambda: "guest" not in shell(lab, 3, "virsh list"), LIMIT_S)

@@ -40,6 +40,8 @@ PAUSE_S: Final = 0.1
 """The shortest time between two searches. A server counts if two in a row find it: `postgres -V` does not."""
 GRACE_S: Final = 3.0
 """The time for a clean stop. It is shorter than the time for which a start waits before the group fails over."""
+RECHECK_S: Final = 10.0
+"""After a maintenance, the owner gets this time to report that its virtual machine was moved by hand."""
 SHOWN_S: Final = 600.0
 SEARCH_LIMIT_S: Final = 5.0
 """A search that hangs delays those for other types once, by this time."""
@@ -77,6 +79,7 @@ class UnmanagedServerTask:
         self._joins_until_s: float | None = None
         self._seen = set[str]()
         self._guarded: dict[str, str] = {}
+        self._allowed_until_s: dict[str, float] = {}
         self._stopping: dict[str, tuple[float, UnmanagedServer]] = {}
         self._stopped: dict[str, tuple[float, UnmanagedServer]] = {}
 
@@ -121,6 +124,10 @@ class UnmanagedServerTask:
             if watch.key.type == MACHINE_TYPE and watch.is_wanted and resource not in unknown
             if resource not in found or self._guarded.get(resource) == watch.key.place
         }
+        self._allowed_until_s = {
+            resource: self._allowed_until_s.get(resource, now_s) if watches[resource].may_stop else now_s + RECHECK_S
+            for resource in found
+        }
         for resource in found.keys() - new:
             watch = watches[resource]
             if current.get(resource) != watch:  # a maintenance may have begun since the list was made
@@ -142,7 +149,8 @@ class UnmanagedServerTask:
         action: Action = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
         if watch.key.type == MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
-            action = machine_action(view, resource, node, may_stop=watch.may_stop, lease=lease, is_guarded=is_guarded)
+            may_stop = watch.may_stop and (lease == "missing" or now_s >= self._allowed_until_s[resource])
+            action = machine_action(view, resource, node, may_stop=may_stop, lease=lease, is_guarded=is_guarded)
         is_rival = watch.has_data_of(found) and not found.is_standby
         shown = UnmanagedServer(
             resource=watch.name,
