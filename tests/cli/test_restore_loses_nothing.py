@@ -104,3 +104,9 @@ def test_restore_takes_no_label_that_a_running_group_needs(line: CommandLine, ba
     line.run("group", "start", "web")
     line.do(line.world.assign("web", 1))
     assert "[label_in_use" in line.run("cluster", "restore", backup, "--yes", status=2)
+
+
+def test_backup_from_before_the_first_fault_domain_has_none(line: CommandLine) -> None:
+    line.run("cluster", "backup", "--to", f"{line.root}/b.tar")
+    line.run("fault-domain", "create", "south")
+    assert "removed  fault_domain south" in line.run("cluster", "restore", f"{line.root}/b.tar", "--yes")

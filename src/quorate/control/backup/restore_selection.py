@@ -124,14 +124,16 @@ class BackupContents(MutableState):
 
 
 def restorable(entries: Iterable[BackupEntry]) -> tuple[BackupEntry, ...]:
-    """Return the entries of a backup that a restore reads."""
-    return tuple(entry for entry in entries if entry.key.startswith(RESTORABLE))
+    """Return the entries of a backup that a restore reads, with the defaults of records that were never written."""
+    values = {keys.SPEC_FAULT_DOMAINS: encode(FaultDomainTree()), keys.SPEC_QUORUM: encode(QuorumSpec())}
+    values |= {entry.key: entry.value for entry in entries if entry.key.startswith(RESTORABLE)}
+    return tuple(BackupEntry(key=key, value=values[key]) for key in sorted(values))
 
 
 def read_contents(backup: Backup, problems: list[Problem]) -> BackupContents:
     """Return the objects of a backup. Adds a problem for each damaged record."""
     wanted = BackupContents()
-    for entry in restorable(backup.entries):
+    for entry in (one for one in backup.entries if one.key.startswith(RESTORABLE)):
         try:
             _read(wanted, entry)
         except Damaged as damaged:
