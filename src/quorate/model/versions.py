@@ -12,7 +12,7 @@ from typing import Final
 from quorate.model.base import Value
 from quorate.model.etcd_versions import EtcdReport
 
-VERSION: Final = "1.0.0"
+VERSION: Final = "1.1.0"
 RELEASE: Final = 4
 LOWEST_RELEASE: Final = 3
 
