@@ -375,10 +375,15 @@ def test_node_that_returns_stops_what_its_agents_have_left_and_reports_the_rest(
         assert where(lab, "test -L /etc/by-hand", (3,)) == [3], "the cluster has not made this link"
 
 
-def test_group_of_an_agent_moves_only_after_its_stop_if_its_resource_host_dies(lab: Lab) -> None:
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_group_of_an_agent_moves_only_after_its_stop_if_its_resource_host_dies(lab: Lab, *, is_upgraded: bool) -> None:
     words = "link --type ocf:heartbeat:symlink --set link=/etc/crash --set target=/etc/hostname --restart-threshold 0"
     with group(lab, words):
-        lab.kill(3, ["host"])
+        if is_upgraded:  # the host then restarts under another name
+            cluster(lab, "node upgrade node3 --wait")
+            assert shell(lab, 3, "kill -KILL $(cat /run/quorate/hosts/own-former-1.pid) && echo done") == "done"
+        else:
+            lab.kill(3, ["host"])
         until("the group has moved", lambda: bool(where(lab, "test -L /etc/crash", (1, 2))), LIMIT_S)
         check_one_owner(where(lab, "test -L /etc/crash", (3,)))
 

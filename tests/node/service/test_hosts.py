@@ -19,7 +19,7 @@ from quorate.core.authority.messages import Order
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST
 from quorate.core.group_run import BringOnline, Command, End, TakeOffline
-from quorate.core.replication.replica import Open, Seal
+from quorate.core.replication.replica import Open, ReplicaState, Seal
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, decode, encode, replace
@@ -451,9 +451,13 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
     """Two instances would drive one DRBD device, and the former host would end it under the primary."""
     async with AsyncExitStack() as last, restarted(tmp_path, {}) as node:
         last.callback((await asyncio.start_unix_server(node.accept_own, tmp_path / "own-former-1.sock")).close)
-        properties = {"port": 7789, "disk_timeout_ms": 5000}
         disk = ResourceSpec(
-            id="d", name="d", type="replicated_disk", group="x", is_replicated=True, properties=properties
+            id="d",
+            name="d",
+            type="replicated_disk",
+            group="x",
+            is_replicated=True,
+            properties={"port": 7789, "disk_timeout_ms": 5000},
         )
         node.own = BOTH | {"d": "offline"}
         node.fleet.running({"host-own-former-1": 7})
@@ -468,3 +472,11 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
         assert node.heard == []
         (opened,) = (one for one in node.own_heard if isinstance(one, channel.Open) and one.resource_id == "d")
         assert opened.properties == {"port": 7789}, "this host would refuse all changes with an unknown property"
+        assert node.own_writer is not None
+        node.own_writer.write(channel.encode(channel.State("d", 9, channel.ReportedState("online"), "", 1.0)))
+        node.own_writer.write(channel.encode(channel.State("d", 9, channel.ReportedState("offline"), "", 1.0)))
+        node.loop.replica_state("d", ReplicaState(number=1))
+        node.own = {}
+        node.own_writer.close()  # the host has crashed
+        await until(lambda: bool(node.told_to_end))
+        assert "d" not in node.loop._replicas._states, "so the new host opens it"

@@ -187,12 +187,14 @@ class NodeProcesses:
         any more.
         """
         folder = self._file_paths.hosts
-        for child in self.children.running():
+        for child, pid in self.children.running().items():
             host = child.removeprefix(HOST_PREFIX)
             if host == child or host.startswith(FORMER_PREFIX):
                 continue
             names = (f"{FORMER_PREFIX}{number}" for number in itertools.count(1))
             former = next(name for name in names if f"{HOST_PREFIX}{name}" not in self.children.table)
+            with contextlib.suppress(OSError):  # its start notes have its previous name
+                (folder / f"{former}.pid").write_text(str(pid))
             with contextlib.suppress(FileNotFoundError):  # the host is just starting, so it has no resource yet
                 (folder / f"{host}.sock").rename(folder / f"{former}.sock")
                 self.children.rename(child, f"{HOST_PREFIX}{former}", self._host_argv(former))

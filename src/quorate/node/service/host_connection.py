@@ -84,7 +84,8 @@ class HostConnection:
         self.has_reported = False
         """True if the host has reported all its resources over the present connection."""
         self.former: frozenset[str] = frozenset()
-        """The former value of `present`, while a report of all resources is processed; otherwise empty."""
+        self.former_open: frozenset[str] = frozenset()
+        """The former `present` and `open_resources`, while a report of all resources is processed; otherwise empty."""
         self._path = folder / f"{name}.sock"
         self._release = RELEASE
         self._open_resources: set[str] = set()
@@ -157,7 +158,7 @@ class HostConnection:
                 self._awaiting_online.clear()
                 # The host has only the resources that it lists; in case of doubt, Open is sent again.
                 self._opened.clear()
-                self._open_resources = {one.resource_id for one in present}
+                self.former_open, self._open_resources = self.open_resources, {one.resource_id for one in present}
                 self.former, self.present = self.present, _running(present)
                 for one in present:
                     self._note_maintenance(one)
@@ -165,7 +166,7 @@ class HostConnection:
                 self.has_reported = True
                 # This call comes last: before all states are known, a part of a group would seem not to run.
                 self._inventory_received(self.name, frozenset(one.resource_id for one in present))
-                self.former = frozenset()
+                self.former = self.former_open = frozenset()
             case channel.CommandRefused(resource_id=resource, command=command, code=code, detail=detail):
                 self._logged(resource, "warning", f"{command} refused ({code.value}): {detail}")
                 self._refused(resource, command, code, detail)

@@ -287,10 +287,15 @@ class HostConnections:
             if name not in wanted and connection.has_reported and not connection.present
         ]:
             self._tasks.pop(name).cancel()
-            self._waiting_replicas |= self._connections.pop(name).open_resources
+            self._forget_replicas(self._connections.pop(name))
             self.locks.reported(name, {})
             self._decisions.forget_own_host(name)
             self._send_to_sentinel(channel.EndProcess(f"{CHILD_PREFIX}{name}"))
+
+    def _forget_replicas(self, connection: HostConnection) -> None:
+        """Let no replica of a host become primary before it was opened again, perhaps in another host."""
+        self._decisions.host_connected(connection.open_resources)
+        self._waiting_replicas |= connection.open_resources
 
     # ---------------------------------------------------------------- what hosts say
 
@@ -377,7 +382,11 @@ class HostConnections:
         # The copy of a node that was declared down has left the view, but the service may still believe that it runs.
         specified |= {copy_id(stored_id(resource), self._decisions.node) for resource in specified}
         connection = self._connections.get(host)  # there is no connection if the host was just ended
-        return frozenset(specified | connection.present | connection.former if connection is not None else specified)
+        if connection is not None:
+            had = connection.open_resources | connection.former_open
+            specified |= {one for one in had if one in view and view[one].record.is_replicated}
+            specified |= connection.present | connection.former
+        return frozenset(specified)
 
     def _contact_lost(self, host: str) -> None:
         self._waiting_inventories.pop(host, None)

@@ -79,9 +79,16 @@ class StartNotes:
 
     def of_dead_host(self) -> Iterator[StartNote]:
         """Return the notes that an earlier host of this name has left since the last boot."""
+        renamed = 0
+        with contextlib.suppress(OSError, ValueError):
+            renamed = int((self._marks / f"{self._host}.pid").read_text())
         for resource_id in noted_resources(self._folder):
             note = self.read(resource_id) if self._mark(resource_id).exists() else None
-            if note is not None and note.host == self._host and not _runs(*note.process):
+            if (
+                note is not None
+                and (note.host == self._host or note.process[0] == renamed)
+                and not _runs(*note.process)
+            ):
                 yield note  # after an upgrade, the earlier host runs on under another name
 
     def _mark(self, resource_id: str) -> Path:
