@@ -97,6 +97,13 @@ async def test_program_gets_its_limit_of_open_files_and_new_privileges_only_if_a
 
 
 @pytest.mark.root
+async def test_program_without_a_network_has_no_address(launcher: Launcher) -> None:
+    for has_network in (True, False):
+        program = launch("grep", "-q", "127.0.0.1", "/proc/net/fib_trie", has_network=has_network)
+        assert await finish(await launcher.launch(program, grant, print)) == Exit(code=0 if has_network else 1)
+
+
+@pytest.mark.root
 async def test_program_gets_the_stop_signal_and_is_killed_after_the_grace_period(launcher: Launcher) -> None:
     ready = asyncio.Event()
     gentle_words = launch("sh", "-c", "trap 'exit 7' TERM; echo ready; while :; do sleep 0.05; done")

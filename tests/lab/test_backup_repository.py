@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 
 import pytest
@@ -77,3 +78,20 @@ def test_repository_on_a_local_disk_is_reported_and_no_second_one_begins_unasked
         scenario.cli(1, *RESTORE, "db")
     print(run_long(scenario.lab, "postgresql", "take-repository", "db", "--yes"))
     print(scenario.cli(1, "status"))
+
+
+def test_rehearsal_leaves_a_new_tablespace_of_production_alone() -> None:
+    with namespaced("d-space", 1) as made:
+        shell(made, "node1", f"install -d -o postgres {PARENT} {PARENT}/space {SHARED_POINT}/backups")
+
+        def backups() -> list[str]:
+            return [one["name"] for one in json.loads(made.cli(1, "postgresql", "backups", "db", "--json"))["backups"]]
+
+        create(made, "db", f"data_folder={DATA}")
+        made.until("a backup", lambda: bool(backups()), 120)
+        assert sql(made, "node1", f"CREATE TABLESPACE space LOCATION '{PARENT}/space'") == ""
+        create(made, "trial", f"data_folder={PARENT}/trial", "port=5433")
+        with pytest.raises(LabError, match=r"lacks\s+the\s+tablespace"):
+            made.cli(1, *RESTORE, "trial", "--backup", backups()[0])
+        made.until("the primary backs up the tablespace by itself", lambda: len(backups()) == 2, 180)
+        print(run_long(made.lab, *RESTORE, "trial"))

@@ -104,6 +104,8 @@ class Primary(Server):
     async def query(self, *statements: str, kind: str = "", limit_s: float = 0) -> list[Row]:
         if statements == (ARCHIVER,):
             return [("t", "0", "f", "f")]
+        if "pg_tablespace" in statements[0]:
+            return [("",)]
         if "restore_point" in statements[0]:
             return [(str(5 * MIB),)]
         return [("7", "2", str(5 * MIB), str(MIB), "1\t0/300028\n", "000000020000000000000004")]
@@ -403,7 +405,7 @@ async def test_reader_follows_its_own_timeline_only_if_version_1_0_has_archived_
     await node.backups.other_data.put_in_place(node.settings, Adoption(1, "", ("5",), 1))
     await node.keep()
     plan = await node.restore("a", RestoreTarget(), "plan")
-    assert ("does not follow timeline 3" in plan.warnings[-1]) == is_own
+    assert ("does not follow timeline 3" in str(plan.warnings)) == is_own
     if is_own:
         with pytest.raises(ResourceFailed, match="nothing is backed up"):
             await node.restore("b", RestoreTarget(), "archive")

@@ -24,6 +24,7 @@ from real_nodes.postgresql_backups import (
 from real_nodes.postgresql_replicas import LIMIT_S, Replicas, ask, at, change, execute, lines_of, three_replicas
 from servers.postgresql_programs import programs_of
 
+from quorate.model.resources.database_jobs import RestoreTarget
 from quorate.sdk.resource_type import ResourceFailed
 
 pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(400)]
@@ -127,6 +128,7 @@ async def test_scheduled_verification_passes_and_a_damaged_page_or_backup_fails(
         file = replicas.folder / "n1" / (await ask(1, f"SELECT pg_relation_filepath('{relation}')")).strip()
         file.write_bytes(file.read_bytes()[:-4] + b"oops")
         await job(first, "backup", is_full=True)
+        assert "has damaged pages" in first.details().backup_problem
         with pytest.raises(ResourceFailed, match=words):
             await job(first, "verify")
     shutil.rmtree(max(repository.glob("backup/main/*F/pg_data/base")))
@@ -218,3 +220,19 @@ async def test_second_repository_can_be_added_later(replicas: Replicas) -> None:
     await job(replicas[1], "take")
     await job(replicas[1], "archive")
     assert list(second.glob("archive/main/*/00000001*/*"))
+
+
+async def test_second_restore_names_the_timeline_with_the_dropped_commits(replicas: Replicas) -> None:
+    use_repository(replicas)
+    first, data = replicas[1], await begin(replicas)
+    await ask(1, "SELECT pg_sleep(1)")  # the end of a backup is known only to the second
+    early_s, right_s, _ = [await write(1, number) for number in (1, 2, 3)]
+    found = await restored(first, time_s=early_s)
+    await first.offline()
+    generation = await adopt(replicas, 1, found.folder, 1, data)
+    await keep_repository(first)
+    assert "--timeline 1" in (await job(first, "plan", target=RestoreTarget(time_s=right_s))).warnings[0]
+    found = await restored(first, time_s=right_s, timeline=1)
+    await first.offline()
+    await adopt(replicas, 1, found.folder, generation, data)
+    assert await ask(1, ROWS) == "1 2\n"

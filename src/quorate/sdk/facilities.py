@@ -65,6 +65,8 @@ class Program:
     ends_with: Literal["first_process", "last_process"] = "first_process"
     open_files: int = 0
     """The largest number of open files for each process. 0 means the limit that the cluster service has."""
+    has_network: bool = True
+    """If false, the program gets an empty network namespace. Unix sockets with a path still work."""
     allow_new_privileges: bool = False
     """If true, programs that this program starts can gain privileges by setuid or file capabilities, as sudo does."""
     oom_score_adj: int = 0

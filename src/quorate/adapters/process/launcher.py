@@ -72,6 +72,7 @@ class Launch(LocalValue, kw_only=True):
     ends_with_last: bool = False
     open_files: int = 0
     """The largest number of files that each process may have open. 0 means as many as the cluster service may have."""
+    has_network: bool = True
     allow_new_privileges: bool = False
     """True if processes of the program may gain privileges by setuid or file capabilities, as sudo does."""
     oom_score_adj: int = 0
@@ -358,6 +359,7 @@ def _request(launch: Launch) -> StartProgram:
         environment=launch.environment,
         user=launch.user,
         open_files=launch.open_files,
+        has_network=launch.has_network,
         allow_new_privileges=launch.allow_new_privileges,
         oom_score_adj=launch.oom_score_adj,
         groups=list(launch.groups),

@@ -170,6 +170,8 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int) -
             do_step(f"control group {group}", lambda group=group: Path(group).write_text("0"))  # type: ignore[misc]
         if files := request.open_files:
             do_step(f"limit of {files} open files", lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (files, files)))
+        if not request.has_network:
+            do_step("network namespace", lambda: kernel.unshare(kernel.CLONE_NEWNET))
         if request.user:
             step = f"user {request.user}"
             account = Account.of(request.user)

@@ -53,6 +53,7 @@ class StartProgram:
     environment: dict[str, str]
     user: str
     open_files: int
+    has_network: bool
     allow_new_privileges: bool
     groups: list[str]
     socket: str

@@ -9,7 +9,8 @@ from quorate.control.groups.adoption import database_of, own_history
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
-from quorate.model.resources.database_jobs import JOB_VERB, DatabaseJob, DatabaseJobRequest
+from quorate.model.resources.database_jobs import DATA_FOLDER, JOB_VERB, DatabaseJob, DatabaseJobRequest
+from quorate.model.resources.node_values import values_on
 
 
 async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
@@ -20,7 +21,13 @@ async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
     context, request = call.context, call.body
     spec = database_of(context.view, request.group)
     data, timeline = own_history(context.view, spec)
-    request = replace(request, own_data=data, own_timeline=timeline)
+    others = (known.record for known in context.view.resources.values() if known.record.id != spec.id)
+    folders = tuple(
+        str(values_on(one.properties, str(context.node)).get("data_folder", DATA_FOLDER))
+        for one in others
+        if one.type == spec.type
+    )
+    request = replace(request, own_data=data, own_timeline=timeline, other_folders=folders)
     answer = await context.control(spec.id, JOB_VERB, msgspec.to_builtins(request))
     if answer.problem:
         node = node_name(context.view, context.node)

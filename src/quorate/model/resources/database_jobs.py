@@ -8,6 +8,7 @@ from quorate.model.base import Value
 
 DATABASE_TYPE: Final = "postgresql"
 """The resource type that has such jobs, and that can adopt other data."""
+DATA_FOLDER: Final = "/var/lib/postgresql/quorate"
 JOB_VERB: Final = "job"
 """The operation of this type that takes a `DatabaseJobRequest`, and answers with a `DatabaseJob`."""
 BACKUP_RECORD: Final = "postgresql-backups"
@@ -56,6 +57,8 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     own_data: str = ""
     own_timeline: int = 0
     """The system identifier and the timeline of the replicas. The node fills in both."""
+    other_folders: tuple[str, ...] = ()
+    """The data folders of the other databases on this node. The node fills them in."""
 
 
 class DatabaseBackup(Value, frozen=True, kw_only=True):

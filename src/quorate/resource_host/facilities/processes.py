@@ -294,6 +294,7 @@ class HostedProcesses(Processes):
             stop_signal=signal.Signals[program.stop_signal],
             ends_with_last=program.ends_with == "last_process",
             open_files=program.open_files,
+            has_network=program.has_network,
             allow_new_privileges=program.allow_new_privileges,
             oom_score_adj=program.oom_score_adj,
             groups=groups,

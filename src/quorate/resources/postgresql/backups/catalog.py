@@ -31,6 +31,7 @@ class Backup(LocalValue, kw_only=True):
     began_s: float
     begin: int
     end: int
+    has_damaged_pages: bool = False
     tablespaces: Mapping[int, str] = {}
     """The folder of each tablespace, by its number. pgBackRest lists them only if it is asked for one backup."""
 
@@ -111,6 +112,7 @@ def read_catalog(text: str) -> Catalog:
                 began_s=one["timestamp"]["start"],
                 begin=log_place(one["lsn"]["start"]),
                 end=log_place(one["lsn"]["stop"]),
+                has_damaged_pages=bool(one.get("error")),
                 tablespaces={int(space["oid"]): space["destination"] for space in one.get("tablespace") or ()},
             )
             for one in stanza["backup"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget
@@ -13,6 +14,8 @@ from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.backups.writer import TAKE, Writer, is_reader, lacks_backup, last_timeline, name_of
 from quorate.sdk.resource_type import ResourceFailed
 
+NO_SUBSCRIPTIONS: Final = "max_logical_replication_workers"
+
 
 class Choice(LocalValue, kw_only=True):
     """Where a restore begins, and which timeline it follows."""
@@ -20,6 +23,8 @@ class Choice(LocalValue, kw_only=True):
     backup: Backup
     history: History
     is_former_database: bool
+    is_copy: bool
+    """True if the backup is that of another resource, as in a rehearsal."""
     warnings: tuple[str, ...]
 
 
@@ -45,11 +50,26 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
         if history.contains(backup):
             (detailed,) = (await repository.catalog(backup.shown.name)).backups
             ignored = newest if newest > history.timeline and not target.timeline else 0
+            warnings, is_copy = [*_warnings(record, writer, ignored)], is_reader(record, writer)
+            if is_copy and repository.settings.given.get(NO_SUBSCRIPTIONS) != "0":
+                warnings.append(
+                    "if the original has subscriptions, this copy can take their rows; for a rehearsal, first add "
+                    f"{NO_SUBSCRIPTIONS}=0 to its settings"
+                )
+            dropped = writer.origin.used_timeline if writer is not None and not target.timeline else 0
+            if target.time_s and backup.shown.timeline <= dropped < history.timeline:
+                warnings.append(
+                    "an earlier restore has dropped commits, and this one lacks them, too; to get them back, give "
+                    f"--timeline {dropped}"
+                )
+            if backup.has_damaged_pages:
+                warnings.append(f"backup {backup.shown.name} has damaged pages; --backup chooses an older one")
             return Choice(
+                is_copy=is_copy,
                 backup=detailed,
                 history=history,
                 is_former_database=database != catalog.databases[-1],
-                warnings=tuple(_warnings(record, writer, ignored)),
+                warnings=tuple(warnings),
             )
     raise ResourceFailed("no such backup leads to this timeline; list the backups, and name one with its timeline")
 

@@ -38,6 +38,7 @@ from quorate.sdk.resource_type import Context, ResourceFailed
 
 WRITER_CHECK_S: Final = 60.0
 GAP_CHECK_S: Final = 3600.0
+TABLESPACES: Final = "SELECT string_agg(oid::text, ' ') FROM pg_tablespace WHERE pg_tablespace_location(oid) ~ '^/'"
 OTHER_DATABASE: Final = (
     "the repository belongs to another database; restore that one, or set another stanza in backup_options"
 )
@@ -97,7 +98,7 @@ class Keeper:
             known_loss = self._record.value.loss if self._record.value is not None else ""
             catalog = await self.look()
             asked = wanted or due_kind(self._repository.settings, self.backups, now_s()) * bool(self.backups)
-            if not wanted and not (self.writes and (asked or not self._is_whole)):
+            if not wanted and not (self.writes and (asked or not self._is_whole or await self._lacks_tablespace())):
                 return catalog
             self._require_writer()
             kind = (asked or "incr") if self.backups and self.backups[-1] == catalog.backups[-1] else "full"
@@ -112,10 +113,17 @@ class Keeper:
             if asked and known_loss:
                 await self._note(loss="")
             # After a restore, somebody may still need the oldest backup for a second attempt.
-            if asked and self._repository.options.get("expire-auto") != "n":
+            if asked and self._repository.options.get("expire-auto") != "n" and not self.backups[-1].has_damaged_pages:
                 await self._repository.run("--repo=1", "expire", limit_ms=LONG_LIMIT_MS)
                 return await self._repository.catalog()
             return catalog
+
+    async def _lacks_tablespace(self) -> bool:
+        """Return True if a tablespace is newer than the last backup. No restore can begin with such a backup."""
+        if not (present := {*map(int, (await self._ask(TABLESPACES))[0].split())}):
+            return False
+        detailed = (await self._repository.catalog(self.backups[-1].shown.name)).backups
+        return any(present - one.tablespaces.keys() for one in detailed)
 
     async def archive(self, name: str) -> int:
         """Archive all commits up to a new restore point with this name. Return its place in the WAL."""
@@ -264,6 +272,11 @@ class Keeper:
         used, foreign = writer.origin.used_timeline, writer.foreign_backups
         self.backups = [one for one in own if one.shown.timeline > used and one.shown.name not in foreign]
         self._is_whole = self._is_whole and bool(self.backups)
+        if self.backups and self.backups[-1].has_damaged_pages and not self.problem:
+            self.problem = (
+                f"backup {self.backups[-1].shown.name} has damaged pages, so no backup expires; move the group, "
+                "rebuild this replica, and make a full backup"
+            )
         if lacks_backup(record, catalog):
             await self._note_loss(f"backup {record.backup} has disappeared from the repository")
         if lacks_backup(record, catalog) or not record.backup:

@@ -117,17 +117,18 @@ class OtherData:
 
     async def is_given_up(self, settings: Settings, given_up: Collection[str]) -> bool:
         """Return True if the data folder has one of these databases. Its programs need not be installed any more."""
-
-        def work() -> bool:
-            control = Path(settings.data_folder, "global/pg_control")
-            return control.exists() and str(int.from_bytes(read_start(str(control), 8), sys.byteorder)) in given_up
-
-        return bool(given_up) and await self.on_disk(work)
+        return bool(given_up) and await self.on_disk(lambda: identity_in(settings.data_folder)) in given_up
 
     async def give_up(self, settings: Settings) -> None:
         """Let the data count as an unfinished copy of no version, so that they get a full copy."""
         await self._folders.begin_copy(settings)
         await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
+
+
+def identity_in(folder: str) -> str | None:
+    """Return the system identifier of the database in a folder, or None if there is none. Raises OSError."""
+    control = Path(folder, "global/pg_control")
+    return str(int.from_bytes(read_start(str(control), 8), sys.byteorder)) if control.exists() else None
 
 
 def require_renamable(*folders: Path) -> None:

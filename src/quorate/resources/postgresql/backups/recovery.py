@@ -145,15 +145,16 @@ class Recovery:
         return Recovered(timeline=timeline, end=end, last_commit_s=last_s, next_commit_s=next_s)
 
     async def read_all(self) -> None:
-        """Start the restored data without a TCP port or archiving, and check them. Nobody may use them afterwards."""
+        """Start the restored data without a network or archiving, and check them. Nobody may use them afterwards."""
         words = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
-        end = await self._repository.shell(READ_ALL, *words, limit_ms=LONG_LIMIT_MS)
+        end = await self._repository.shell(READ_ALL, *words, limit_ms=LONG_LIMIT_MS, has_network=False)
         if end.exit_code != 0:
             raise ResourceFailed(f"the restored database cannot be read: {end.text}")
 
     def _options(self, more: Mapping[str, str]) -> list[str]:
         given = self._settings.given
         values = _SETTINGS | {
+            "dynamic_library_path": given.get("dynamic_library_path", "$libdir"),
             "max_locks_per_transaction": given.get("max_locks_per_transaction", "64"),
             "max_prepared_transactions": given.get("max_prepared_transactions", "1000"),
             "shared_preload_libraries": ", ".join(self._settings.preload),

@@ -175,10 +175,18 @@ class Repository:
         except (ValueError, zlib.error) as problem:
             raise ResourceFailed("the answer of pgBackRest is too long") from problem
 
-    async def shell(self, script: str, *arguments: str, limit_ms: int = SHORT_LIMIT_MS) -> CallEnd:
+    async def shell(
+        self, script: str, *arguments: str, limit_ms: int = SHORT_LIMIT_MS, has_network: bool = True
+    ) -> CallEnd:
         """Run a script as the user of the server."""
         words = ("/bin/sh", "-c", script, "sh", *arguments)
-        program = Program(arguments=words, environment={"LC_ALL": "C"}, user=self.settings.user, uses_cluster=False)
+        program = Program(
+            arguments=words,
+            environment={"LC_ALL": "C"},
+            user=self.settings.user,
+            uses_cluster=False,
+            has_network=has_network,
+        )
         try:
             sandbox = await self._context.processes.open_sandbox(lambda: None)
             try:

@@ -19,7 +19,13 @@ from quorate.model.resources.database_jobs import DatabaseJobRequest, FoundData,
 from quorate.resources.postgresql.backups.catalog import Backup, History
 from quorate.resources.postgresql.backups.choice import Choice, choose
 from quorate.resources.postgresql.backups.jobs import cancel
-from quorate.resources.postgresql.backups.other_data import WRITE_ORIGIN, Origin, OtherData, require_renamable
+from quorate.resources.postgresql.backups.other_data import (
+    WRITE_ORIGIN,
+    Origin,
+    OtherData,
+    identity_in,
+    require_renamable,
+)
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.recovery import Recovery
 from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, Repository
@@ -56,7 +62,10 @@ class Restores:
         choice = await choose(self._repository, record, request)
         backup = choice.backup
         await self._recovery(settings, backup)
-        await self._other.on_disk(lambda: _require_tablespaces(settings, backup))
+        await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup))
+        for folder in request.other_folders if choice.is_copy else ():  # the original may have a replica here
+            if await self._other.on_disk(partial(identity_in, folder)) == backup.database.data:
+                await self._other.on_disk(partial(_require_tablespaces, folder, backup))
         folders = (_beside(settings, request.id).data_folder, *backup.tablespaces.values())
         if not await self._other.on_disk(lambda: _unfinished(settings)):  # a restore deletes these, and checks again
             await self._other.on_disk(lambda: require_room(folders, backup.shown.size_bytes))
@@ -189,9 +198,9 @@ def _remove_empty(folders: list[str]) -> None:
             os.rmdir(place.name, dir_fd=place.folder)
 
 
-def _require_tablespaces(settings: Settings, backup: Backup) -> None:
+def _require_tablespaces(folder: str, backup: Backup) -> None:
     """Refuse a restore whose log could create a tablespace that exists. It would write into other data."""
-    data = Path(settings.data_folder)
+    data = Path(folder)
     for link in sorted(data.parent.glob(f"{data.name}*/pg_tblspc/*")):
         is_beside = link.parents[1] == data or link.parents[1].name.startswith(f"{data.name}.")
         if is_beside and link.is_symlink() and link.exists() and link.name not in map(str, backup.tablespaces):
