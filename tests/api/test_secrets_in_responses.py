@@ -24,6 +24,9 @@ GUESSES = [
 ]
 """What a client gets into the log of `site`: the secrets of others, pieces of all, and a piece where a line is cut."""
 NAMES = {"groups": "web", "resources": "site", "fence": "pdu", "alert-receivers": "chat", "nodes": "1"}
+NAMES |= {"what-if": "node1", "resource-types": "generic_application"}
+OF_MACHINES = ("/v1/me/certificate", "/v1/join", "/v1/witness-")
+"""These routes need a certificate request or the secret of a token."""
 RANDOM = re.compile(r'(?m)BEGIN CERT[^"]*|[0-9a-f]{64}|"code":"[^"]*[0-9A-Z][^"]*"|^(process_|quorate_api_req).*')
 """The public keys, the code of a sign-in link, and measurements of the process."""
 
@@ -57,6 +60,9 @@ def body_of(route: Route, site: str) -> dict[str, object]:
     secrets = {"password": FIRST["pdu"]}
     fields: dict[str, object] = {
         "resource": site,
+        "limit": 100,
+        "name": "node1",
+        "node": "node1",
         "secrets": {"pdu": {"password": [FIRST["pdu"]]}},
         "text": json.dumps({"fence_devices": {"pdu": device}}),
         "changes": [{"method": "PATCH", "path": "/v1/fence/pdu", "body": {"secrets": secrets}}],
@@ -71,13 +77,18 @@ async def responses(folder: Path, role: str, secrets: dict[str, str]) -> dict[st
         site = write_log(rest, [*GUESSES, f"my token is {secrets['site']}"])
         changes = [change["id"] for change in (await http.get("/v1/history")).json()["changes"]]
         values = {"text": FIRST["pdu"][:6], "preview": "true", "all": "true", "limit": "100", "since": changes[-1]}
+        batch = {"changes": [{"path": "/v1/groups/web/start"}], "title": FIRST["pdu"]}
+        found["batch"] = (await http.post("/v1/changes?preview=true", json=batch)).raise_for_status().text
+        needed = {"reason": "a test", "on": "other", "without": "node1"}
         for route in sorted(ROUTES, key=lambda route: route.changes):
             kind, query = route.path.split("/")[2], {key: values[key] for key in route.query if key in values}
+            always = {key: needed[key] for key in route.query if key in needed}
             names = changes if kind == "history" else [NAMES.get(kind, "web")]
             for path in dict.fromkeys(route.path.format(name=name) for name in names):
                 for given in (query, {}) if query and route.preview_role <= Role[role.upper()] else ({},):
                     body = body_of(route, site) if route.changes else None
-                    response = await http.request(route.method, path, params=given, json=body)
+                    response = await http.request(route.method, path, params=always | given, json=body)
+                    assert "field_missing" not in response.text or path.startswith(OF_MACHINES), path
                     found[f"{route.method} {path} {given}"] = f"{response.status_code} {response.text}"
         found[METRICS_PATH] = (await http.get(METRICS_PATH)).text
         found["events"] = repr(rest.world.recent_events(1000))
@@ -91,4 +102,5 @@ async def test_clusters_that_differ_only_in_their_secrets_give_the_same_response
     first, second = [await responses(tmp_path_factory.mktemp("c"), role, secrets) for secrets in (FIRST, SECOND)]
     assert first == second
     assert any("my token is ***" in text for text in first.values()) == (role == "operator")
+    assert first["POST /v1/nodes/1/resource-log {}"].startswith("200" if role == "operator" else "403")
     assert first["POST /v1/configuration/compare {}"].startswith("200")
