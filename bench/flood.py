@@ -73,7 +73,8 @@ def requests() -> Sequence[tuple[str, object]]:
     ]
 
 
-FLOODS = {"vera": requests(), "victor": 4 * [("cluster", None), ("properties", None)]}
+IN_SERVICE = ("cluster", "properties", "history?object=g1", *8 * ("events?idle_s=5",))
+FLOODS = {"vera": requests(), "victor": 4 * [(path, None) for path in IN_SERVICE]}
 
 
 @contextlib.contextmanager

@@ -31,6 +31,7 @@ from quorate.api.app import build_app
 from quorate.api.call import CHANGE_PARAMETERS, ONE_CHANGE
 from quorate.api.inputs import MAX_BODY_VALUES
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES, Route
+from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.access import Role
 from quorate.control.queries.properties import numerous_properties
 from quorate.runtime.threads import in_thread
@@ -263,3 +264,28 @@ async def test_costly_requests_go_to_a_worker_that_no_lower_role_uses(tmp_path: 
                 assert await workers_of(http, path) == {role}
             assert await workers_of(http, "forecast") == {forecast}
             assert not await workers_of(http, "cluster"), "the status must not wait for a worker"
+
+
+async def test_import_with_many_unknown_parents_costs_little(rest: Rest, steps_s: list[float]) -> None:
+    racks = [{"name": f"{'ab' * 20}{n}", "kind": "rack", "parent": f"{'ba' * 20}{n}"} for n in range(1200)]
+    async with rest.local() as root:
+        assert "name_unknown" in codes(await root.put("/v1/fault-domains", json={"domains": racks}))
+    assert max(steps_s) < LONGEST_STEP_S * slowdown()
+
+
+async def test_title_of_an_operator_does_not_fill_the_database(tmp_path: Path) -> None:
+    async with rest_server(tmp_path) as rest, rest.remote("operator") as http:
+        body = {"changes": [{"path": "/v1/nodes/node2/pause"}], "title": "x" * 60_000}
+        (await http.post("/v1/changes", json=body)).raise_for_status()
+        assert len((await http.get("/v1/history")).content) < 5000
+
+
+async def test_stream_of_events_counts_for_the_share_of_its_reader(tmp_path: Path, steps_s: list[float]) -> None:
+    async with rest_server(tmp_path) as rest, rest.remote("viewer") as http, http.stream("GET", "/v1/events") as stream:
+        async for line in stream.aiter_lines():
+            if line == ": quorate events":
+                steps_s.clear()
+                rest.world.events.publish("", ClusterEvent("reconnected", ""))
+            elif line.startswith("data:"):
+                rest.world.events.close()
+    assert steps_s

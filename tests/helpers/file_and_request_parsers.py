@@ -130,18 +130,11 @@ def ask(request: bytes) -> None:
 
 
 def resume_events(data: bytes) -> None:
-    """Read the first event after the event with this id."""
-
-    async def read() -> None:
-        bus = EventBus("run", kept=2)
-        for _ in range(3):
-            bus.publish("", ClusterEvent("group_created", "web"))
-        first = asyncio.ensure_future(anext(bus.subscribe(data.decode("latin-1"))))
-        await asyncio.sleep(0)
-        bus.publish("", ClusterEvent("group_deleted", "web"))
-        await first
-
-    asyncio.run(read())
+    """Read the events after the event with this id."""
+    bus = EventBus("run", kept=2)
+    for _ in range(3):
+        bus.publish("", ClusterEvent("group_created", "web"))
+    bus.since(data.decode("latin-1"))
 
 
 def read_mounts(name: bytes) -> None:

@@ -139,6 +139,8 @@ def _make_endpoint(
                 raise Refused([error("view_without_text", where="accept")])
             check_length(route.path, context.view, read_limit(request.query_params.get("limit")))
         data = await _receive_body(request, route.body_limit(caller.role))
+        if data:  # a caller can hold back the bodies of many requests, and then send them together
+            await request.state.share.wait_for_turn()
         if route.runs_in_worker(caller.role, request.query_params):
             return await _respond_in_worker(context, route, request, data, text_width)
         limited, ask = context_for(caller, context), _make_ask(forwarder, caller)
@@ -314,15 +316,13 @@ def _events_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
         check_query(request.query_params, EVENT_PARAMETERS)
         if read_flag(request.query_params.get("changes"), "changes"):
-            return StreamingResponse(change_stream(context.events), media_type="text/event-stream", headers=_NOT_STORED)
-        after = request.headers.get("last-event-id") or request.query_params.get("after")
-        kinds = frozenset(filter(None, request.query_params.get("kinds", "").split(",")))
-        idle_s = read_seconds(request.query_params.get("idle_s"), "idle_s")
-        return StreamingResponse(
-            event_stream(context.events, after, kinds, idle_s),
-            media_type="text/event-stream",
-            headers=_NOT_STORED,
-        )
+            stream = change_stream(context.events)
+        else:
+            after = request.headers.get("last-event-id") or request.query_params.get("after")
+            kinds = frozenset(filter(None, request.query_params.get("kinds", "").split(",")))
+            idle_s = read_seconds(request.query_params.get("idle_s"), "idle_s")
+            stream = event_stream(context.events, after, kinds, idle_s)
+        return StreamingResponse(request.state.share.paced(stream), media_type="text/event-stream", headers=_NOT_STORED)
 
     return endpoint
 
@@ -404,7 +404,7 @@ class _Guarded:
                 request.scope["state"]["caller"] = forwarded
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
-            share = until_sent.enter_context(self._limits.admitted(caller_of(request)))
+            share = request.state.share = until_sent.enter_context(self._limits.admitted(caller_of(request)))
             if pattern == SIGN_IN_LINK_PATH:
                 sign_ins.count_link(caller_of(request))
             request.state.departure = departure = Departure(request.scope["state"].get("closed") or asyncio.Event())

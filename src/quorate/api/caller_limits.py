@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from typing import Any, Final, TypeVar
 
 from starlette.requests import ClientDisconnect
@@ -57,11 +57,25 @@ class _Share:
         # A change can wait for its effect, which must not keep an operator from making the next one.
         is_counted = self._role is Role.VIEWER or (self._role is Role.OPERATOR and only_reads)
         async with self._running if is_counted else contextlib.nullcontext():
-            async with self._turn:  # so the event loop does its other work between two requests of a caller
-                await asyncio.sleep(self._used_until_s - BURST_S - boot_time_s() if self._role in _LIMITED else 0)
+            await self.wait_for_turn()
             cpu_account.set(self.charge)  # each request has its own task
             with belonging_to(self._threads):
                 return await charged(work(), self.charge)
+
+    async def wait_for_turn(self) -> None:
+        """Wait until the caller is within the share. The event loop does its other work between two turns."""
+        async with self._turn:
+            await asyncio.sleep(self._used_until_s - BURST_S - boot_time_s() if self._role in _LIMITED else 0)
+
+    async def paced(self, stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+        """Yield the parts of a response, each in a turn of the caller."""
+
+        async def next_part() -> bytes:
+            await self.wait_for_turn()
+            return await anext(stream, b"")
+
+        while part := await charged(next_part(), self.charge):
+            yield part
 
     def charge(self, used_s: float) -> None:
         self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / LOOP_SHARE

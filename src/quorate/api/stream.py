@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from collections.abc import AsyncIterator
 from typing import Final
 
 from quorate.control.events.stream import EventBus
 from quorate.model.base import encode_all_fields
-from quorate.runtime.tasks import start_task
 from quorate.schema.events import Event
 
 KEEP_ALIVE_S: Final = 15.0
@@ -44,10 +44,6 @@ async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
             yield b": still here\n\n"
 
 
-async def _next(events: AsyncIterator[Event]) -> Event | None:
-    return await anext(events, None)
-
-
 async def event_stream(
     bus: EventBus, after: str | None, kinds: frozenset[str], idle_s: float | None
 ) -> AsyncIterator[bytes]:
@@ -64,27 +60,21 @@ async def event_stream(
         yield b": quorate events\nid: %s\n\n" % after.encode()
     else:
         yield b": quorate events\n\n"
-    events = bus.subscribe(after)
-    next_event = start_task(_next(events), "next event", raises=Exception)
-    try:
-        while True:
-            left_s = KEEP_ALIVE_S if idle_s is None else idle_since_s + idle_s - clock.time()
-            done, _ = await asyncio.wait({next_event}, timeout=min(max(left_s, 0.0), KEEP_ALIVE_S))
-            if not done and left_s <= KEEP_ALIVE_S and idle_s is not None:
-                yield b": no event in time\n\n"
-                return
-            if not done:
-                yield b": still here\nid: %s\n\n" % after.encode()
-                continue
-            event = next_event.result()
-            if event is None:
-                return
-            if not kinds or event.kind in kinds or event.kind == "reconnected":
-                yield format_event(event)
-                idle_since_s = clock.time()
-            after = event.id
-            next_event = start_task(_next(events), "next event", raises=Exception)
-    finally:
-        next_event.cancel()
-        with contextlib.suppress(asyncio.CancelledError):
-            await next_event
+    sent_s = clock.time()
+    while not bus.closed:
+        ends_s = math.inf if idle_s is None else idle_since_s + idle_s
+        if events := bus.since(after):
+            after = events[-1].id
+            if chosen := [one for one in events if not kinds or one.kind in kinds or one.kind == "reconnected"]:
+                yield b"".join(map(format_event, chosen))
+                sent_s = idle_since_s = clock.time()
+        elif clock.time() >= ends_s:
+            yield b": no event in time\n\n"
+            return
+        elif clock.time() >= sent_s + KEEP_ALIVE_S:
+            yield b": still here\nid: %s\n\n" % after.encode()
+            sent_s = clock.time()
+        else:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout_at(min(ends_s, sent_s + KEEP_ALIVE_S)):
+                    await bus.wait_for_change()

@@ -232,11 +232,15 @@ class ClusterView:
             setattr(made, name, content)
         made.authority = self.authority.copy()
         made.occupancy = self.occupancy.copy()
+        made.execute(writes)
+        return made
+
+    def execute(self, writes: Iterable[tuple[str, bytes | None]]) -> None:
+        """Execute further writes in a view that `copy_with_writes` has returned."""
         for key, value in writes:
             revision = max(self.position.revision, self._revisions.get(key, 0)) + 1
-            made.authority.note(key, value, revision)
-            made._adopt(key, value, revision)
-        return made
+            self.authority.note(key, value, revision)
+            self._adopt(key, value, revision)
 
     def _adopt(self, key: str, value: bytes | None, revision: int) -> None:
         if revision <= self._revisions.get(key, self._complete_revision) or not key.startswith(keys.REPLICA):

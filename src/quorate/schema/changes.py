@@ -84,7 +84,7 @@ class SeveralChanges(Value, frozen=True, kw_only=True):
 
     changes: tuple[ChangeRequest, ...]
     title: str = ""
-    """What the changes do together, for the history."""
+    """What the changes do together, for the history. It keeps the first 200 characters."""
 
 
 class PropertyChange(Value, frozen=True, kw_only=True):

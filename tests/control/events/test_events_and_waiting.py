@@ -8,6 +8,7 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, properties_of, run
 from in_memory.node_in_memory import NodeInMemory
 
+from quorate.api.stream import event_stream
 from quorate.control.events.describe import EventDescriptions
 from quorate.control.events.event import ClusterEvent
 from quorate.control.events.stream import EventBus
@@ -119,11 +120,13 @@ async def test_quarantine_is_told_also_after_the_replica_was_read_again(world: N
 
 async def collect(bus: EventBus, after: str | None, count: int) -> list[Event]:
     found: list[Event] = []
-    async for event in bus.subscribe(after):
-        found.append(event)
-        if len(found) == count:
-            break
-    return found
+    after = after or bus.position
+    while len(found) < count:
+        if events := bus.since(found[-1].id if found else after):
+            found += events
+        else:
+            await bus.wait_for_change()
+    return found[:count]
 
 
 @pytest.mark.conformance("MB-11")
@@ -176,10 +179,8 @@ async def test_all_subscribers_get_the_events_in_the_same_order() -> None:
 
 async def test_subscription_ends_when_the_event_stream_closes() -> None:
     bus = EventBus("run")
-    reader = asyncio.create_task(collect(bus, None, 1))
-    await asyncio.sleep(0)
-    bus.close()
-    assert await reader == []
+    asyncio.get_running_loop().call_soon(bus.close)
+    assert [part async for part in event_stream(bus, "run-0", frozenset(), None)] == [b": quorate events\n\n"]
 
 
 async def test_wait_for_online_ends_when_the_group_is_online(world: NodeInMemory) -> None:

@@ -28,6 +28,7 @@ from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
 
 MAX_CHANGES: Final = 100
 """The database allows 2,048 operations in a transaction."""
+MAX_TITLE_CHARACTERS: Final = 200
 _MISSING: Final = frozenset({"name_unknown", "dependency_in_other_group"})
 
 
@@ -197,7 +198,7 @@ def _combined(
     view: ClusterView, change_context: ChangeContext, parts: list[_Part], title: str, done: list[ChangeResult]
 ) -> Change[ChangeResult]:
     """Return one change that makes all of them. `done` gets the result of each."""
-    combined, problems = CombinedChange(view), list[Problem]()
+    combined, problems = CombinedChange(view.copy_with_writes(()), owns_view=True), list[Problem]()
     done.clear()
     for number, part in enumerate(parts):
         if number - len(done) >= MAX_PROBLEMS:  # each unknown name costs a search for a similar one
@@ -212,7 +213,7 @@ def _combined(
             problems += _at(number, (one for one in refused.problems if not problems or one.code not in _MISSING))
     if problems:
         raise Refused(problems)
-    first, name = done[0], title or counted(len(parts), "change")
+    first, name = done[0], title[:MAX_TITLE_CHARACTERS] or counted(len(parts), "change")
     answer = replace(
         first,
         name=name,

@@ -6,6 +6,7 @@ If a fault domain is renamed or moved, the same transaction changes the records 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import takewhile
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.lookup import find_node
@@ -18,7 +19,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.fault_domains import KINDS, FaultDomain, FaultDomainTree
 from quorate.model.nodes import NodeSpec
-from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, warning
 from quorate.model.records import guard
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 
@@ -109,6 +110,10 @@ def import_fault_domains(
     problems: list[Problem] = []
     domains: dict[str, FaultDomain] = {}
     places = dict.fromkeys(view.nodes, "")
+
+    def has_room(_: object) -> bool:
+        return len(problems) <= MAX_PROBLEMS  # each unknown name costs a search for a similar one
+
     for rank, given in enumerate(request.domains):
         one = FaultDomain(
             name=given.name,
@@ -119,14 +124,14 @@ def import_fault_domains(
         )
         problems += _name_problems(domains, one, f"domains.{rank}.name")
         domains[one.name.casefold()] = one
-        for name in given.nodes:
+        for name in takewhile(has_room, given.nodes):
             node = find_node(view, name, problems, f"domains.{rank}.nodes")
             if node is not None and places[node.node]:
                 where, other = f"domains.{rank}.nodes", places[node.node]
                 problems.append(error("node_in_two_places", where=where, node=node.name, one=other, other=one.name))
             elif node is not None:
                 places[node.node] = one.name
-    for rank, one in enumerate(domains.values()):
+    for rank, one in enumerate(takewhile(has_room, domains.values())):
         problems += parent_problems(domains, one, f"domains.{rank}.parent")
     if problems:
         raise Refused(problems)

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import Iterable
+from itertools import islice
 from typing import Final, Protocol
 
 from quorate.control.events.changed_groups import ChangedGroups
@@ -90,34 +91,19 @@ class EventBus:
         """
         await self._next_change.wait()
 
-    async def subscribe(self, after: str | None = None) -> AsyncIterator[Event]:
-        """Yield every event after the event with this id, or only new events if no id is given.
-
-        The function ends when the stream is closed.
-        """
-        at = self._last if after is None else self._number(after)
-        while not self.closed:
-            oldest = self._last - len(self._recent_events) + 1
-            if at is None or at < oldest - 1:
-                # The id of another node or another run says nothing about the events here, so they are not repeated.
-                at = self._last if at is None else oldest - 1
-                yield _to_event(f"{self._run}-{at}", "", ClusterEvent("reconnected", ""))
-                continue
-            pending = [event for event in self._recent_events if self._number_of(event) > at]
-            for event in pending:
-                yield event
-                at = self._number_of(event)
-            if not pending:
-                await self._next_change.wait()
+    def since(self, after: str) -> list[Event]:
+        """Return the events after the one with this id. The cost depends only on their number."""
+        at, before_oldest = self._number(after), self._last - len(self._recent_events)
+        if at is None or at < before_oldest:
+            # The id of another node or another run says nothing about the events here, so they are not repeated.
+            at = self._last if at is None else before_oldest
+            return [_to_event(f"{self._run}-{at}", "", ClusterEvent("reconnected", ""))]
+        return [*islice(reversed(self._recent_events), self._last - at)][::-1]
 
     def _number(self, event_id: str) -> int | None:
         run, _, number = event_id.rpartition("-")
         found = whole_number(number)
         return found if run == self._run and found is not None and found <= self._last else None
-
-    @staticmethod
-    def _number_of(event: Event) -> int:
-        return int(event.id.rpartition("-")[2])
 
 
 class EventContext(Context, Protocol):

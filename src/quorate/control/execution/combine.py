@@ -21,6 +21,8 @@ class CombinedChange(MutableState):
     """Collects the changes of several commands. `view` shows the cluster as it will be after these commands."""
 
     view: ClusterView
+    owns_view: bool = False
+    """True if nobody else keeps `view`. Then no command needs its own copy, which is slow in a large cluster."""
     guards: dict[str, Guard] = {}
     writes: dict[str, Write] = {}
     records: list[AuditRecord] = []
@@ -48,7 +50,9 @@ class CombinedChange(MutableState):
         if known is not None and any(one.code == STALE_CHECK for one in change.answer.warnings):
             self.former_resources.setdefault(known.record.id, known.record)
         values = ((key, write.value if isinstance(write, Put) else None) for key, write in made.items())
-        self.view = self.view.copy_with_writes(values)
+        if not self.owns_view:
+            self.view = self.view.copy_with_writes(())
+        self.view.execute(values)
 
     def change(self, answer: ChangeResult) -> Change[ChangeResult]:
         """Return the combined change. Its answer does not warn of a health check that a later command has corrected."""
