@@ -59,8 +59,9 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
             dropped = writer.origin.used_timeline if writer is not None and not target.timeline else 0
             if target.time_s and backup.shown.timeline <= dropped < history.timeline:
                 warnings.append(
-                    "an earlier restore has dropped commits, and this one lacks them, too; to get them back, give "
-                    f"--timeline {dropped}"
+                    "if an earlier restore has dropped commits from before this time, they stay lost; to get them "
+                    f"back, give --timeline {backup.shown.timeline}"
+                    + (f", or a later one up to {dropped}" if dropped > backup.shown.timeline else "")
                 )
             if backup.has_damaged_pages:
                 warnings.append(f"backup {backup.shown.name} has damaged pages; --backup chooses an older one")

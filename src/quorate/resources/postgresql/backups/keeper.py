@@ -120,7 +120,9 @@ class Keeper:
 
     async def _lacks_tablespace(self) -> bool:
         """Return True if a tablespace is newer than the last backup. No restore can begin with such a backup."""
-        if not (present := {*map(int, (await self._ask(TABLESPACES))[0].split())}):
+        async with self._one_look:  # all queries share one session
+            present = {*map(int, (await self._ask(TABLESPACES))[0].split())}
+        if not present or not self.backups:
             return False
         detailed = (await self._repository.catalog(self.backups[-1].shown.name)).backups
         return any(present - one.tablespaces.keys() for one in detailed)

@@ -62,10 +62,11 @@ class Restores:
         choice = await choose(self._repository, record, request)
         backup = choice.backup
         await self._recovery(settings, backup)
-        await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup))
+        own, other = "stop the group and rename this folder", "a node without the original, which uses this folder"
+        await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup, own))
         for folder in request.other_folders if choice.is_copy else ():  # the original may have a replica here
             if await self._other.on_disk(partial(identity_in, folder)) == backup.database.data:
-                await self._other.on_disk(partial(_require_tablespaces, folder, backup))
+                await self._other.on_disk(partial(_require_tablespaces, folder, backup, other))
         folders = (_beside(settings, request.id).data_folder, *backup.tablespaces.values())
         if not await self._other.on_disk(lambda: _unfinished(settings)):  # a restore deletes these, and checks again
             await self._other.on_disk(lambda: require_room(folders, backup.shown.size_bytes))
@@ -198,7 +199,7 @@ def _remove_empty(folders: list[str]) -> None:
             os.rmdir(place.name, dir_fd=place.folder)
 
 
-def _require_tablespaces(folder: str, backup: Backup) -> None:
+def _require_tablespaces(folder: str, backup: Backup, way_out: str) -> None:
     """Refuse a restore whose log could create a tablespace that exists. It would write into other data."""
     data = Path(folder)
     for link in sorted(data.parent.glob(f"{data.name}*/pg_tblspc/*")):
@@ -206,5 +207,5 @@ def _require_tablespaces(folder: str, backup: Backup) -> None:
         if is_beside and link.is_symlink() and link.exists() and link.name not in map(str, backup.tablespaces):
             raise ResourceFailed(
                 f"backup {backup.shown.name} lacks the tablespace in {link.readlink()}, and its archive would "
-                "overwrite it; choose a later backup, or stop the group and rename this folder"
+                f"overwrite it; choose a later backup, or {way_out}"
             )
