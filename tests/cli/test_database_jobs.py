@@ -15,6 +15,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseBackup, DatabaseJob, DatabaseJobRequest, FoundData
 from quorate.model.resources.replication import BackupTimes
+from quorate.model.resources.unmanaged import ServersFact, UnmanagedServer
 from quorate.wire.host_channel import ControlAnswer
 
 BACKUP = DatabaseBackup(name="20261220F", kind="full", ended_s=1.8e9, version="15", timeline=3, size_bytes=5 << 20)
@@ -62,6 +63,7 @@ def test_restore_replaces_nothing_before_it_is_confirmed(line: CommandLine) -> N
     (known,) = line.world.view.replication.values()
     assert known.record.adoption is not None
     assert known.record.adoption.folder == "/d.restored-1"
+    assert "adoption_pending" in line.run("status", "--json")
 
 
 def test_restore_does_not_begin_if_the_group_could_not_start_with_its_data(line: CommandLine) -> None:
@@ -126,3 +128,23 @@ def test_status_has_the_ages_and_problems_of_backups_and_a_job_gets_the_own_time
     line.run("postgresql", "restore", "db", "--preview")
     request = msgspec.convert(line.world.controlled[0][2], DatabaseJobRequest)
     assert (request.own_data, request.own_timeline, request.will_adopt) == ("d", 4, True)
+
+
+def test_restore_stops_nothing_in_maintenance_or_beside_an_unmanaged_server(line: CommandLine) -> None:
+    line.run("group", "maintenance", "db", "--reason", "repair")
+    assert "in_maintenance" in line.run("postgresql", "restore", "db", "--yes", status=2)
+    line.run("group", "maintenance", "db", "--off")
+    view, server = (
+        line.world.view,
+        UnmanagedServer(resource="server", what="PostgreSQL", command="kill 7", is_rival=True, is_allowed=True),
+    )
+    fact = ServersFact(
+        incarnation=view.authority.members[2].record.incarnation, running=dict.fromkeys(view.resources, server)
+    )
+    line.do(line.world.put((keys.fact(2, "servers"), fact)))
+    assert "kill 7" in line.run("postgresql", "restore", "db", "--yes", status=2)
+
+
+def test_proposed_command_names_the_group(line: CommandLine) -> None:
+    line.world.control_answers.append(ControlAnswer(0, problem="run `quorate postgresql backup GROUP`"))
+    assert "backup db`" in " ".join(line.run("postgresql", "verify", "db", status=2).split())

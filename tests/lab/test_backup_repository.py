@@ -47,7 +47,7 @@ def test_restore_on_a_standby_after_a_rehearsal_has_all_rows_of_production(scena
     print(run_long(scenario.lab, *RESTORE, "trial"))
     spoil = "psql -h 127.0.0.1 -p 5433 -U postgres -c 'UPDATE written SET number = 666' -c 'SELECT pg_switch_wal()'"
     assert "UPDATE 1" in shell(scenario, "node1", spoil)
-    status_says(scenario, "resource server on node1 writes to the repository")
+    status_says(scenario, f"the database in {DATA} on node1 writes to the repository")
     scenario.cli(1, "group", "stop", "trial", *WAIT)
     sql(scenario, "node1", "INSERT INTO written VALUES (2)")
     assert "has all commits up to" in run_long(scenario.lab, *RESTORE, "db", "--node", "node2")

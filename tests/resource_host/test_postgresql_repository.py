@@ -484,3 +484,11 @@ async def test_data_with_a_server_cannot_be_adopted_even_without_its_lock(tmp_pa
         pytest.raises(ResourceFailed, match=f"process {server.pid}"),
     ):
         await node.backups.other_data.inspect(node.settings, "")
+
+
+async def test_passphrase_without_a_cipher_is_reported(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.context.secrets = {"backup_secrets": ["repo1-cipher-pass=hush"]}
+    node.prepare(info=info(("full", 2, 5, 9)))
+    await node.keep()
+    assert "repo1 has a passphrase, but is not encrypted" in node.backups.problem

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import secrets
+import shlex
 import time
 from typing import Final, NoReturn
 
 from quorate.cli.questions import ask
 from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import say
-from quorate.model.problems import Refused, error, warning
-from quorate.model.resources.database_jobs import DATABASE_TYPE, DatabaseJob, DatabaseJobRequest
+from quorate.model.problems import Problem, Refused, error, has_errors, warning
+from quorate.model.resources.database_jobs import DATABASE_TYPE, NO_BACKUPS, DatabaseJob, DatabaseJobRequest
 from quorate.schema.groups import AdoptionRequest
+from quorate.schema.history import PastChanges
 from quorate.schema.objects import GroupView
 
 LONGEST_PAUSE_S: Final = 2.0
-NOT_ADOPTED: Final = "the data were not adopted; `quorate status` says why"
+NOT_ADOPTED: Final = "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
 
 
 def owner_of(session: Session, group: str) -> str:
@@ -39,6 +41,8 @@ def archive_commits(session: Session, group: str, *, is_needed: bool) -> Databas
     try:
         return run_job(session, found.owner, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="archive"))
     except Refused as refusal:
+        if NO_BACKUPS in refusal.problems[0].what:
+            raise
         if is_needed and any(one.type == DATABASE_TYPE and one.state == "online" for one in found.resources):
             raise Refused([error("commits_not_archived", group=group, why=refusal.problems[0].what)]) from None
         return DatabaseJob()
@@ -52,18 +56,32 @@ def confirm_adoption(group: str, node: str, folder: str) -> None:
 
 
 def require_adoptable(session: Session, group: str, node: str) -> None:
-    """Raise Refused if the data of this node could not be adopted even after the group has stopped."""
-    try:
-        session.change("POST", "groups", group, "adopt", body=AdoptionRequest(node=node), preview=True)
-    except Refused as refusal:
-        if lasting := [problem for problem in refusal.problems if problem.code != "adoption_while_running"]:
-            raise Refused(lasting) from None
+    """Raise Refused if the group could not adopt the data of this node and start, even after it has stopped."""
+    lasting = list[Problem]()
+    for verb, body in (("adopt", AdoptionRequest(node=node)), ("start", None)):
+        try:
+            session.change("POST", "groups", group, verb, body=body, preview=True)
+        except Refused as refusal:
+            lasting += (one for one in refusal.problems if one.code not in {"adoption_while_running", "owner_cannot"})
+    if has_errors(lasting):
+        raise Refused(lasting)
 
 
-def use_restored(session: Session, group: str, node: str, folder: str, steps: str) -> NoReturn:
-    """Stop the group, and start it with the data in the folder. If that is cut short, name the `steps` that do it."""
+def adoption_commands(group: str, node: str, folder: str, done: int = 0) -> str:
+    """Return the commands that start a group with the data in a folder, without the first `done` ones."""
+    steps = (
+        ("group", "stop", group, "--wait"),
+        ("replica", "adopt", group, "--node", node, "--folder", folder),
+        ("group", "start", group),
+    )
+    return ", then ".join(shlex.join(("quorate", *words)) for words in steps[done:])
+
+
+def use_restored(session: Session, group: str, node: str, folder: str) -> NoReturn:
+    """Stop the group, and start it with the data in the folder. If that is cut short, name the remaining commands."""
     require_adoptable(session, group, node)  # the restore can have taken hours
-    run_job(session, node, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=folder))
+    job = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=folder, will_adopt=True)
+    run_job(session, node, job)
     session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, folder=folder)
     try:
         session.change("POST", "groups", group, "stop")  # the adoption is refused if that has not worked
@@ -72,6 +90,11 @@ def use_restored(session: Session, group: str, node: str, folder: str, steps: st
             session.finish(changed, "", failed=NOT_ADOPTED)
         changed = session.change("POST", "groups", group, "start")  # the group waits for an adoption that goes on
     except BaseException:
-        print_problem(warning("restore_not_finished", group=group, commands=steps))
+        is_adopted = False
+        try:  # an interrupted request can have made its change
+            is_adopted = any(folder in one.record.detail for one in session.fetch(PastChanges, "history").changes)
+        finally:
+            commands = adoption_commands(group, node, folder, 2 if is_adopted else 0)
+            print_problem(warning("restore_not_finished", group=group, commands=commands))
         raise
     session.finish(changed, "online with the restored data")

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersFact
@@ -71,6 +72,15 @@ def machine_action(
     if state in STOPPED_STATES or lease == "awaited":
         return "report"
     return "own" if state == "online" else "undecided"
+
+
+def running_servers(view: ClusterView, resource: str) -> list[Problem]:
+    """Return an error for each node on which the server of a resource runs outside the cluster."""
+    found = list[Problem]()
+    for node in sorted(_reporting(view, resource)):
+        server = replace(view.servers[node].record.running[resource], is_allowed=False)
+        found += server_problems(ServersFact(running={resource: server}), node_name(view, node))
+    return found
 
 
 def server_problems(report: ServersFact, node: str) -> list[Problem]:

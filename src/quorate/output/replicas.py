@@ -18,14 +18,14 @@ def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
     heads = ("node", "replica", "behind", "note")
     shown = [column for column in range(len(heads)) if any(row[column] for row in rows)]
     table = Table(tuple(heads[at] for at in shown), tuple(tuple(row[at] for at in shown) for row in rows))
-    sentences = (found.acknowledged, *([f"backups: {_backups_text(found.backups)}"] if found.backups else []))
+    sentences = (found.acknowledged, *([f"backups: {backups_text(found.backups)}"] if found.backups else []))
     return (Section(f"Replicas of resource {found.resource}", sentences=sentences, table=table),)
 
 
 def replicas_summary(groups: tuple[GroupView, ...], title: str) -> tuple[Section, ...]:
     """Return a section with one row for each group that has replicas; nothing if no group has any."""
     rows = tuple(
-        (group.name, ", ".join(map(_in_short, group.replication.replicas)), _backups_text(group.replication.backups))
+        (group.name, ", ".join(map(_in_short, group.replication.replicas)), backups_text(group.replication.backups))
         for group in groups
         if group.replication is not None
     )
@@ -33,7 +33,8 @@ def replicas_summary(groups: tuple[GroupView, ...], title: str) -> tuple[Section
     return (Section(title, table=Table(heads, tuple(row[: len(heads)] for row in rows))),) if rows else ()
 
 
-def _backups_text(times: BackupTimes | None) -> str:
+def backups_text(times: BackupTimes | None) -> str:
+    """Return the ages of the last backup and of the last verification."""
     if times is None:
         return ""
     now_s = datetime.now(UTC).timestamp()

@@ -10,6 +10,7 @@ from starlette.responses import HTMLResponse, Response
 from quorate.model.shown_text import capitalized, listed, readable, seconds
 from quorate.output.actions import acts_of
 from quorate.output.cluster_summary import MOST_DOTS, ClusterSummary, summarize
+from quorate.output.replicas import backups_text
 from quorate.output.times import Clock, month_name
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import WhoAmI
@@ -32,6 +33,7 @@ class Screen:
         self._templates = make_templates()
         self._templates.filters["listed"] = listed
         self._templates.filters["capitalize_first"] = capitalized
+        self._templates.filters["backups_text"] = backups_text
         self._templates.filters |= {"readable": readable, "seconds": seconds, "month": month_name}
         self._templates.globals.update(
             mark=drawing.mark,

@@ -7,9 +7,10 @@ import msgspec
 from quorate.api.call import Call
 from quorate.control.groups.adoption import database_of, own_history
 from quorate.core.reasons import node_name
+from quorate.core.unmanaged import running_servers
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
-from quorate.model.resources.database_jobs import DATA_FOLDER, JOB_VERB, DatabaseJob, DatabaseJobRequest
+from quorate.model.resources.database_jobs import DATA_FOLDER, JOB_VERB, DatabaseJob, DatabaseJobRequest, with_group
 from quorate.model.resources.node_values import values_on
 
 
@@ -20,6 +21,8 @@ async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
     """
     context, request = call.context, call.body
     spec = database_of(context.view, request.group)
+    if request.will_adopt and (servers := running_servers(context.view, spec.id)):  # their commits are not archived
+        raise Refused(servers)
     data, timeline = own_history(context.view, spec)
     others = (known.record for known in context.view.resources.values() if known.record.id != spec.id)
     folders = tuple(
@@ -31,5 +34,8 @@ async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
     answer = await context.control(spec.id, JOB_VERB, msgspec.to_builtins(request))
     if answer.problem:
         node = node_name(context.view, context.node)
-        raise Refused([error("database_job_failed", where="node", node=node, why=answer.problem)])
-    return msgspec.convert(answer.body, DatabaseJob)
+        raise Refused(
+            [error("database_job_failed", where="node", node=node, why=with_group(answer.problem, request.group))]
+        )
+    job = msgspec.convert(answer.body, DatabaseJob)
+    return replace(job, warnings=tuple(with_group(one, request.group) for one in job.warnings))

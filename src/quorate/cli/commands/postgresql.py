@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import secrets
-import shlex
 from datetime import datetime
 from typing import TYPE_CHECKING
 
@@ -78,7 +77,7 @@ def backups(session: Session, group: str) -> None:
 def verify(session: Session, group: str) -> None:
     r"""Prove that the newest backup can be restored.
 
-    The primary's node restores it with all commits into a scratch directory. It starts this copy without a TCP port or
+    The primary's node restores it with all commits into a scratch directory. It starts this copy without a network or
     archiving, reads all tables, and deletes it. The property `verify_schedule` does the same on a schedule.
 
     \b
@@ -221,6 +220,7 @@ def restore(
       quorate postgresql restore db --to-time '2026-12-24 18:30:00' --reason "orders were deleted"
     """
     from quorate.cli.database_jobs import (
+        adoption_commands,
         archive_commits,
         confirm_adoption,
         owner_of,
@@ -254,7 +254,12 @@ def restore(
         print_problem(warning("restore_needs_care", why=why))
     if not session.preview:
         must_reach = archived.reached if target.is_newest else 0
-        job = run_job(session, node, replace(request, id=secrets.token_hex(4), action="restore", must_reach=must_reach))
+        request = replace(request, id=secrets.token_hex(4), action="restore", must_reach=must_reach)
+        try:
+            job = run_job(session, node, request)
+        except KeyboardInterrupt:
+            say(f"The database is unchanged. {node} finishes the folder *.restored-{request.id}; delete it.", err=True)
+            raise
     if session.as_json and (session.preview or folder_only):
         return session.print_json(job)
     if (found := job.found) is None:
@@ -266,17 +271,9 @@ def restore(
         for words, commit_s in (("last commit", found.last_commit_s), ("first dropped commit", found.next_commit_s)):
             if commit_s:
                 say(f"The {words} is from {_time_text(commit_s)}.")
-    steps = ", then ".join(
-        shlex.join(("quorate", *words))
-        for words in (
-            ("group", "stop", group, "--wait"),
-            ("replica", "adopt", group, "--node", node, "--folder", found.folder),
-            ("group", "start", group),
-        )
-    )
     if folder_only or not yes:
-        say(f"To use these data later, run: {steps}", err=True)
+        say(f"To use these data later, run: {adoption_commands(group, node, found.folder)}", err=True)
     if not folder_only:
         if not yes:
             confirm_adoption(group, node, found.folder)
-        use_restored(session, group, node, found.folder, steps)
+        use_restored(session, group, node, found.folder)

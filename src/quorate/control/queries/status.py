@@ -86,6 +86,7 @@ from quorate.core.timing_advice import (
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, Severity, error, warning
+from quorate.model.resources.database_jobs import with_group
 from quorate.model.shown_text import counted, listed
 from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreView
 
@@ -214,6 +215,12 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
 def _replica_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for commits that wait, for each replica that does not work well, and for pending changes."""
     found = list[Problem]()
+    for resource, known in view.replication.items():
+        if (adoption := known.record.adoption) is not None and resource in view.resources:
+            spec, node = view.resources[resource].record, node_name(view, adoption.node)
+            where, group = f"resource.{view.resource_name(spec)}", view.groups[spec.group].record.name
+            folder = adoption.folder or "the data folder"
+            found.append(warning("adoption_pending", where=where, group=group, node=node, folder=folder))
     for resource in sorted(view.replicas.keys() & view.resources.keys()):
         spec = view.resources[resource].record
         name, group = view.resource_name(spec), view.groups[spec.group].record.name
@@ -229,7 +236,8 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
                 found.append(warning("replica_stalled", where=where, resource=name, group=group, node=node, why=why))
             else:
                 found.append(warning("replica_fails", where=where, resource=name, node=node, why=why))
-        for why, names in backup_problems(view, spec.group).items():
+        for text, names in backup_problems(view, spec.group).items():
+            why = with_group(text, group)
             found.append(warning("database_backup_problem", where=where, group=group, nodes=listed(names), why=why))
         if pending := pending_changes(view, spec):
             nodes = listed([node_name(view, node) for node in pending])

@@ -319,7 +319,7 @@ PROBLEMS: Final[Messages] = {
     "restore_not_finished": Message(
         "the restore is not finished, and group {group} may be stopped",
         cause="The command has ended after it began to stop the group. No data were deleted.",
-        remedy="see `quorate status`; to finish the restore, run what is left of these commands: {commands}",
+        remedy="see `quorate status`; to finish the restore, run: {commands}",
     ),
     "database_job_failed": Message(
         "on {node!n}: {why}",

@@ -258,7 +258,7 @@ PROBLEMS: Final[Messages] = {
         "{setting} of {name} seems to contain a secret ({secret}), which every viewer can read",
         cause="Ordinary values are not encrypted. They appear in the status, in exports and in the history.",
         remedy="choose a new secret, remove the old one from {setting}, and set a secret property with --secret-file "
-        "NAME=FILE, for example secret_environment of a program, or password of a file system",
+        "NAME=FILE, for example secret_environment of a program, or backup_secrets of PostgreSQL",
     ),
     "property_not_secret": Message(
         "property {property} of resource type {type} cannot be secret",

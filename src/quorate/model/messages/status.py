@@ -161,6 +161,11 @@ PROBLEMS: Final[Messages] = {
         "the nodes do not see the same repository.",
         remedy="correct the cause, and then prove that a restore works: quorate postgresql verify {group}",
     ),
+    "adoption_pending": Message(
+        "the data in {folder} on {node!n} will replace all other data of group {group}",
+        cause="A restore or an adoption was confirmed, but the node has not carried it out yet. It keeps trying.",
+        remedy="wait; to keep the present data, name their node: quorate replica adopt {group!q} --node NODE",
+    ),
     "replica_stalled": Message(
         "the replica of resource {resource} on {node!n} makes no progress: {why}",
         cause="The primary runs, but the replica does not get or apply its changes. A failover cannot use this "

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from typing import Final, Literal
 
 from quorate.model.base import Value
@@ -9,6 +10,7 @@ from quorate.model.base import Value
 DATABASE_TYPE: Final = "postgresql"
 """The resource type that has such jobs, and that can adopt other data."""
 DATA_FOLDER: Final = "/var/lib/postgresql/quorate"
+NO_BACKUPS: Final = "this database has no backups; set its property backup_options"
 JOB_VERB: Final = "job"
 """The operation of this type that takes a `DatabaseJobRequest`, and answers with a `DatabaseJob`."""
 BACKUP_RECORD: Final = "postgresql-backups"
@@ -51,7 +53,7 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     folder: str = ""
     """For `inspect`, which checks if the data in this folder can be adopted. Empty: the data folder."""
     will_adopt: bool = False
-    """For `plan` and `restore`: also check that the new folder can replace the data folder."""
+    """For `plan`, `restore` and `inspect`: also check that the new folder can replace the data folder."""
     must_reach: int | None = None
     """For `restore`: `reached` of an `archive` job. Without it, only the primary's node archives its commits first."""
     own_data: str = ""
@@ -103,3 +105,8 @@ class DatabaseJob(Value, frozen=True, kw_only=True):
     is_former_database: bool = False
     """For `plan`: the backup is from before a major upgrade, so its archive does not lead to the newest commits."""
     warnings: tuple[str, ...] = ()
+
+
+def with_group(text: str, group: str) -> str:
+    """Complete the commands that a resource proposes. It does not know the name of its group."""
+    return text.replace(" GROUP`", f" {shlex.quote(group)}`")

@@ -21,9 +21,10 @@ SHOWN_WARNINGS: Final = frozenset(
     {
         *("change_not_in_effect", "health_check_never_passed"),
         *("replica_fails", "replica_stalled", "replica_lags", "restart_pending", "database_backup_problem"),
+        *("adoption_pending", "unmanaged_server_runs", "unmanaged_server_stopped"),
     }
 )
-"""The warnings about a resource that the page of its group shows, although the group runs."""
+"""The warnings about a resource that the page of its group shows, although the group has its desired state."""
 
 
 class ShownLog(LocalValue):
@@ -87,13 +88,15 @@ def group_trouble(
         names = {group.name, *(one.name for one in group.resources)}
         causes = _sentences((*found.why_not_running, *found.waits_for, *found.due_now), names)
         return Trouble("risk" if is_served(group) else "fail", found.headline, causes, remedies, log)
-    if summary.is_old or group.desired_state == "offline":
+    if summary.is_old:
         return None
     if warnings := [
         one for one in summary.status.problems if one.code in SHOWN_WARNINGS and is_about_resources(one, group)
     ]:
         told = _sentences((one.what for one in warnings), ())
         return Trouble("risk", told[0], told[1:], tuple(dict.fromkeys(remedy_of(one.remedy) for one in warnings)))
+    if group.desired_state == "offline":
+        return None
     if nodes := stranded(summary.forecast).get(group.name):
         headline = f"If {listed(nodes, 'or')} is lost, no other node can take {group.name}."
         return Trouble("risk", headline, (), placement_remedies(found, since) or remedies)

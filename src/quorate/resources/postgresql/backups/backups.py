@@ -44,7 +44,9 @@ WATCH_S: Final = 10.0
 """Seconds between two looks of a replica that does not write to the repository."""
 VERIFY_AGAIN_S: Final = 6 * 3600.0
 OWN_SESSION: Final = "application_name=quorate-backups"
-NEEDS_RESTART: Final = "there is no archive and no backup until the primary restarts; run `quorate replica restart`"
+NEEDS_RESTART: Final = (
+    "there is no archive and no backup until the primary restarts; run `quorate replica restart GROUP`"
+)
 ARCHIVER: Final = f"""SELECT current_setting('archive_mode') <> 'off', count(name),
 coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
 coalesce(min(modification) < now() - interval '{LATE_FILE_S} s', false)
@@ -92,11 +94,14 @@ class Backups:
         problems = [self._trouble, self._failure or (self._keeper.problem if self._keeper is not None else "")]
         if record.verify_failed_s:
             at = time_text(record.verify_failed_s)
+            problems.append(f"the verification has failed at {at}; see `quorate logs`")
+        if names := self._repository.unused_passphrases:
             problems.append(
-                f"the verification has failed at {at}; see `quorate logs`, then `quorate postgresql verify`"
+                f"{names[0]} has a passphrase, but is not encrypted; add {names[0]}-cipher-type=aes-256-cbc and a new "
+                "stanza to backup_options"
             )
         if record.loss:
-            problems.append(f"{record.loss}; `quorate postgresql backup` ends this warning")
+            problems.append(f"{record.loss}; `quorate postgresql backup GROUP` ends this warning")
         return "; ".join(filter(None, problems))
 
     async def before_promotion(self) -> None:
@@ -309,7 +314,7 @@ class Backups:
             backups=(choice.backup.shown,),
             archived_s=archived_s,
             is_former_database=choice.is_former_database,
-            warnings=choice.warnings,
+            warnings=(*choice.warnings, *["this time is in the future"] * (request.target.time_s > now_s())),
         )
 
     async def _restore(self, request: DatabaseJobRequest) -> DatabaseJob:
@@ -329,7 +334,7 @@ class Backups:
             say("archiving the newest commits")
             await keeper.look(finds_gaps=True)
             if not keeper.backups:
-                raise ResourceFailed(keeper.problem or "there is no backup yet; run `quorate postgresql backup`")
+                raise ResourceFailed(keeper.problem or "there is no backup yet; run `quorate postgresql backup GROUP`")
             target, began_s = RestoreTarget(name=f"quorate-{request.id}", backup=keeper.backups[-1].shown.name), now_s()
             await keeper.archive(target.name)
             choice, _ = await self._restores.beside_data(await self._record.own(), replace(request, target=target), say)

@@ -251,7 +251,8 @@ class Keeper:
         if is_new := not catalog.databases or catalog.databases[-1].data != log.data:
             await repository.run("stanza-upgrade" if catalog.databases else "stanza-create")
             catalog = await repository.catalog()
-        name, database = f"resource {self._context.name} on {self._context.node}", catalog.databases[-1]
+        name = f"the database in {repository.settings.data_folder[-50:]} on {self._context.node}"
+        database = catalog.databases[-1]
         writer = replace(known or Writer(), id=record.writer, name=name, timeline=timeline, origin=origin)
         if known is None or database.newest_file[:8] > f"{timeline:08X}":
             foreign = await foreign_timeline(repository, database, log)

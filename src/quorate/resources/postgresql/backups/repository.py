@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import Final, Literal
 
 from quorate.model.base import Damaged, decode
+from quorate.model.resources.database_jobs import NO_BACKUPS
 from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT, PROGRAM_PATH, local_repository, split_options
 from quorate.resources.postgresql.backups.catalog import Catalog, Database, History, read_catalog, read_history
 from quorate.resources.postgresql.backups.writer import WRITER_FILE, Writer
@@ -90,6 +91,12 @@ class Repository:
         return str(self._folders.run / STARTER)
 
     @property
+    def unused_passphrases(self) -> list[str]:
+        """Return the repositories, such as repo1, whose passphrase pgBackRest ignores because they have no cipher."""
+        text = self._written.get(CONFIGURATION, "")
+        return [one for one in re.findall(r"(?m)^(repo\d+)-cipher-pass=", text) if f"{one}-cipher-type=aes" not in text]
+
+    @property
     def options(self) -> dict[str, str]:
         """Return the administrator's options, without the secret ones."""
         return dict(split_options(self.settings.backup_options))
@@ -121,7 +128,7 @@ class Repository:
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
         """Write the files for pgBackRest. `before_change` must end all work with the previous files."""
         if not settings.backup_options:
-            raise ResourceFailed("this database has no backups; set its property backup_options")
+            raise ResourceFailed(NO_BACKUPS)
         files = await self._files(settings)
         if files != self._written:
             await before_change()

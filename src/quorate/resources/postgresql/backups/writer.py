@@ -12,7 +12,7 @@ from quorate.resources.postgresql.backups.record import BackupRecord
 
 WRITER_FILE: Final = "quorate.writer"
 """The file in the archive with the `Writer`."""
-TAKE: Final = "`quorate postgresql take-repository`"
+TAKE: Final = "`quorate postgresql take-repository GROUP`"
 
 
 class Writer(Value, frozen=True, kw_only=True):
