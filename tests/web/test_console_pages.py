@@ -25,6 +25,7 @@ from quorate.model.membership import MemberRecord
 from quorate.model.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.probation import digest_of
 from quorate.model.resources.replication import (
+    BackupTimes,
     DurabilityRecord,
     Lag,
     ReplicaDetails,
@@ -127,7 +128,7 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     spec = next(iter(world.view.resources_of[world.group_id("web")].values()))
     record = DurabilityRecord(primary=1, setting=Setting(members=(2,), copies=1))
     replica = ReplicaFact(incarnation="2.a", data="d", complete=True, details=ReplicaDetails(pending=("port",)))
-    lags = ReplicaDetails(lags={"node2": Lag(size_bytes=2048, age_s=3)})
+    lags = ReplicaDetails(lags={"node2": Lag(size_bytes=2048, age_s=3)}, backups=BackupTimes(backup_s=1e9))
     await world.put(
         (keys.SPEC_RESOURCE + spec.id, replace(spec, is_replicated=True)),
         (keys.REPLICATION + spec.id, ReplicationRecord(data="d", durability=(record,))),
@@ -139,6 +140,7 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     page = (await browser.http.get("/groups/web")).text
     assert "Each change is on node1 and on node2 before it is acknowledged." in page
     assert re.search(r">node1</a></th>\s*<td>.*primary</td>", page)
+    assert "ago, never verified." in page
     assert "<td>2 KiB, 3 s</td><td>needs a restart for port</td>" in page
     for shown in (show_group(world, "web"), explain_group_view(world, "web")):
         text = "\n".join(plain_lines(page_of(shown)))
