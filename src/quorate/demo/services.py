@@ -35,7 +35,7 @@ from quorate.lab.shared_disks import SharedDisks, path
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
-SOURCE: Final = Path(__file__).resolve().parents[4]
+SOURCE: Final = Path(__file__).resolve().parents[3]
 TUTORIAL: Final = "docs/howto/write-a-resource-type.md"
 DATA: Final = f"{SHARED_POINT}/database"
 BINARIES: Final = "$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)"
