@@ -124,5 +124,6 @@ def test_mistake_in_the_configuration_of_a_unit_is_found_from_status_and_log(lab
     print(failed.stderr, quorate_output(lab, 1, "status"), quorate_output(lab, 1, "logs", "web/server", "-n", "8"))
     assert failed.returncode == 1
     assert quorate(lab, 1, "status", "--check").returncode in {1, 2}
-    assert 'unknown directive "lisen"' in quorate_output(lab, 1, "status")
+    # The group still tries the other nodes. The status has no cause until the next owner has reported.
+    until("the status has the cause", lambda: 'unknown directive "lisen"' in quorate_output(lab, 1, "status"), 60)
     assert 'unknown directive "lisen"' in quorate_output(lab, 1, "logs", "web/server")
