@@ -20,8 +20,9 @@ from quorate.cli.terminal import replace_unprintable_characters, say
 from quorate.demo.run import LAB, SLACK_MS, Demo, WebServerDemo
 from quorate.demo.services import Services
 from quorate.demo.two_nodes import TwoNodes
-from quorate.lab.cluster import can_use_namespaces, clear
+from quorate.lab.cluster import clear
 from quorate.lab.plan import LabError, default_folder
+from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.scenario import GROUP, group_processes, prefer_own_programs
 from quorate.model.problems import error
 from quorate.runtime.clock import boot_time_s

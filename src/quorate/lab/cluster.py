@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import UnsafePath, locate_file
-from quorate.lab import backends, cgroup, qemu
+from quorate.lab import backends, qemu
 from quorate.lab.backends import ROLES, Backend, Cut, error_text
 from quorate.lab.cluster_start import RUN_LOG, Recipe, Say
 from quorate.lab.ledger import Ledger
@@ -369,8 +369,3 @@ def _locked(folder: Path) -> Iterator[None]:
         yield
     finally:
         os.close(descriptor)
-
-
-def can_use_namespaces() -> bool:
-    """Return True if this user can make a lab with network namespaces."""
-    return os.geteuid() == 0 and cgroup.find_root() is not None

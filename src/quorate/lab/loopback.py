@@ -20,15 +20,21 @@ from typing import Final
 from quorate.lab.backends import Cut, SharedKernel, base_environment, is_stopped, kill, send, stop
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.plan import MACHINE_ENVIRONMENT, LabError, Machine
+from quorate.lab.privileges import can_isolate_programs, why_no_namespaces
 from quorate.runtime.overriding import override
 
-NOTICE: Final = (
-    "This lab has no network namespaces, because you are not root or have used --loopback. All nodes use loopback "
-    "addresses of this machine. IP address resources do not work, and connections cannot be cut."
-)
 OFF_LIMIT_S: Final = 10.0
 """Most seconds for killing all processes of a node. A process that is blocked in the kernel does not end."""
 _ON: Final = "on"
+
+
+def notices() -> list[str]:
+    """Return what a new lab on loopback cannot do, and why."""
+    limits = (
+        f"This lab has no network namespaces, because {why_no_namespaces() or 'you have used --loopback'}. All nodes "
+        "use loopback addresses of this machine. IP address resources do not work, and connections cannot be cut."
+    )
+    return [limits] if can_isolate_programs() else [limits, "Programs cannot get PID namespaces here."]
 
 
 class Loopback(SharedKernel):

@@ -13,8 +13,8 @@ import click
 from quorate.cli.session import print_problem
 from quorate.cli.terminal import say, say_json
 from quorate.lab.backends import ROLES
-from quorate.lab.cluster import Lab, can_use_namespaces, clear
-from quorate.lab.loopback import NOTICE
+from quorate.lab.cluster import Lab, clear
+from quorate.lab.loopback import notices
 from quorate.lab.plan import (
     NETWORKS,
     PROFILES,
@@ -25,6 +25,7 @@ from quorate.lab.plan import (
     default_folder,
     parse_networks,
 )
+from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.qemu import USUAL_SLOW
 from quorate.model.shown_text import counted
 
@@ -120,7 +121,7 @@ def up(
     signal.signal(signal.SIGHUP, _interrupt)
     namespaces = can_use_namespaces() and not loopback
     if not namespaces:
-        say(NOTICE)
+        say("\n".join(notices()))
     made: Lab | None = None
     hardware, profile = Hardware(disks_mib, slow or 0) if vm else None, profile or ("wide" if vm else "default")
     if vm and namespaces:

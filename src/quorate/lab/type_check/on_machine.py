@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab.backends import base_environment
-from quorate.lab.cluster import Lab, can_use_namespaces, clear
+from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
+from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.type_check.trial import TrialAnswer, TrialRequest
 from quorate.model.base import decode, encode
 from quorate.model.resources.properties import PropertyValue

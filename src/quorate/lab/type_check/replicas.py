@@ -18,8 +18,9 @@ from pathlib import Path
 from typing import Final, Self
 
 from quorate.lab import backends
-from quorate.lab.cluster import Lab, can_use_namespaces, clear
+from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import LabError
+from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
 from quorate.model.base import LocalValue, decode, encode
 from quorate.model.problems import quoted

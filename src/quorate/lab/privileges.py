@@ -1,0 +1,68 @@
+"""Find out what this machine allows a lab to do, by trying it.
+
+The user id says little. Root in a container cannot create namespaces, and an ordinary user often can.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+import subprocess
+import tempfile
+from pathlib import Path
+from typing import Final
+
+from quorate.files.mounts import mounts_are_shared
+from quorate.lab import cgroup
+
+_CAP_NET_ADMIN: Final = 12
+_TIMEOUT_S: Final = 60.0
+
+
+def can_use_namespaces() -> bool:
+    """Return True if each node of a lab can have its own network, mounts, disk and cgroup."""
+    return not why_no_namespaces()
+
+
+@functools.cache
+def why_no_namespaces() -> str:
+    """Return the reason why only a lab on loopback is possible, or an empty text."""
+    if os.geteuid() != 0:
+        return "you are not root"
+    if not _can_unshare("--net", "--uts", "--ipc", "--mount-proc"):
+        return "this machine or container forbids new namespaces"
+    effective = Path("/proc/self/status").read_text().partition("CapEff:")[2].split()[0]
+    if not int(effective, 16) >> _CAP_NET_ADMIN & 1:
+        return "the capability CAP_NET_ADMIN is missing"
+    if not _can_create_cgroup():
+        return "cgroup v2 is missing or read-only"
+    try:
+        os.close(os.open("/dev/loop-control", os.O_RDWR))
+    except OSError:
+        return "loop devices are not available"
+    return ""
+
+
+@functools.cache
+def can_isolate_programs() -> bool:
+    """Return True if a node of this user can give each program a PID namespace, as an installed node does."""
+    user = ["--map-current-user"] if os.geteuid() else []
+    return _can_unshare(*user, *(["--mount-proc"] if mounts_are_shared() else []))
+
+
+def _can_unshare(*options: str) -> bool:
+    words = ("unshare", "--pid", "--fork", *options, "true")
+    try:
+        return subprocess.run(words, capture_output=True, check=False, timeout=_TIMEOUT_S).returncode == 0
+    except FileNotFoundError:
+        return False
+
+
+def _can_create_cgroup() -> bool:
+    if (root := cgroup.find_root()) is None:
+        return False
+    try:
+        Path(tempfile.mkdtemp(prefix="quorate-probe-", dir=root)).rmdir()
+    except OSError:
+        return False
+    return True
