@@ -119,7 +119,7 @@ def test_all_mistakes_in_a_new_cluster_are_reported_together(tmp_path: Path) -> 
     options = new_cluster(
         name="",
         node_name="node_1",
-        networks={"a": "192.0.2.1/24", "b": "192.0.2.9", "c": "x"},
+        networks={"a": "192.0.2.1/24", "b": "192.0.2.9", "A": "x"},
         profile="quick",
         fabric_prefix="192.0.2.0/30",
         ports={"apo": 1, "peer": 0},
@@ -127,7 +127,7 @@ def test_all_mistakes_in_a_new_cluster_are_reported_together(tmp_path: Path) -> 
     found = refused(lambda: create_cluster(FilePaths(tmp_path / "machine"), options))
     assert found == {
         "name_form", "name_unknown", "network_address_form", "network_prefix_missing", "networks_overlap",
-        "fabric_overlaps", "fabric_too_small", "port_unknown", "port_range", "address_not_here",
+        "fabric_overlaps", "fabric_too_small", "port_unknown", "port_range", "address_not_here", "name_in_use",
     }  # fmt: skip
     assert not (tmp_path / "machine").exists()
 

@@ -10,6 +10,9 @@ from pathlib import Path
 import pytest
 from in_memory.node_context import SmallNode
 
+from quorate.control.queries.networks import view_networks
+from quorate.core.cluster_view import ClusterView
+from quorate.core.network.discovery import discover
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.records import Put
@@ -56,6 +59,18 @@ async def test_first_start_writes_the_core_group_of_a_cluster_that_was_created_w
     written = await node.context.store.read(keys=list(records))
     assert {item.key: item.value for item in written.items} == records
     assert keys.INTENT_GROUP + CORE_GROUP in records
+
+
+async def test_first_content_has_the_networks_that_were_named_at_creation(node: SmallNode) -> None:
+    """`validate --join` takes them from the status. If they come a moment later, it finds no common network."""
+    replica = node.context.replica
+    cluster = replace(replica.cluster, networks={"a": "192.0.2.0/24"}, client_networks={"front": "198.51.100.0/24"})
+    node.context.replica = replace(replica, cluster=cluster)
+    await Replication(node.context, node.decisions, ()).write_first_content()
+    written = await node.context.store.read(prefixes=keys.REPLICA)
+    view = ClusterView().copy_with_writes([(item.key, item.value) for item in written.items])
+    assert [(one.name, one.role) for one in view_networks(view)] == [("a", "both"), ("front", "client")]
+    assert not discover(view).networks
 
 
 async def test_database_that_is_empty_at_a_later_start_is_reported_and_not_filled(

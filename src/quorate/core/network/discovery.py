@@ -150,7 +150,7 @@ def discover(view: ClusterView) -> Findings:
         return Findings()
     cluster = view.cluster.record
     known = {spec.id: spec for spec in (k.record for k in view.networks.values())}
-    networks = {**_named_at_creation(cluster, known), **known}
+    networks = {**named_at_creation(cluster, known), **known}
     sightings = _sightings(view)
     for subnet in sorted(sightings, key=lambda net: (net.version, int(net.network_address), net.prefixlen)):
         sighting = sightings[subnet]
@@ -179,7 +179,7 @@ def network_id(cluster: ClusterSpec, prefix: str) -> str:
     return "-".join((text[:8], text[8:12], text[12:16], text[16:20], text[20:]))
 
 
-def _named_at_creation(cluster: ClusterSpec, known: Mapping[str, NetworkSpec]) -> dict[str, NetworkSpec]:
+def named_at_creation(cluster: ClusterSpec, known: Mapping[str, NetworkSpec]) -> dict[str, NetworkSpec]:
     """Return the networks that were named in `quorate cluster create` and have no record yet."""
     given: list[tuple[str, str, NetworkRole]] = [(name, prefix, "both") for name, prefix in cluster.networks.items()]
     given += [(name, prefix, "client") for name, prefix in cluster.client_networks.items()]

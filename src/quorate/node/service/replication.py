@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.core.authority.forced_epoch import timeline_of
+from quorate.core.network.discovery import named_at_creation
 from quorate.model import keys
 from quorate.model.base import Damaged, decode, encode
 from quorate.model.membership import CoordinatorRecord
@@ -97,7 +98,7 @@ class Replication:
             listener(batch)
 
     async def write_first_content(self) -> None:
-        """Write the settings and nodes that `quorate cluster create` chose into an empty database. Raises StoreError.
+        """Write what `quorate cluster create` chose into an empty database. Raises StoreError.
 
         If the database of this cluster had content before, the empty database is foreign or was emptied. In this case,
         a warning is logged, and nothing is written.
@@ -117,6 +118,9 @@ class Replication:
         for spec in replica.nodes:
             writes.append(Put(f"{keys.SPEC_NODE}{spec.node}", encode(spec)))
             writes.append(Put(keys.name("node", spec.name), str(spec.node).encode()))
+        for network in named_at_creation(replica.cluster, {}).values():  # the very first status must show them
+            writes.append(Put(keys.SPEC_NETWORK + network.id, encode(network)))
+            writes.append(Put(keys.name("network", network.name), network.id.encode()))
         writes += [Put(keys.USER + key, encode(user)) for key, user in replica.users.items()]
         writes += [Put(key, value) for key, value in replica.core_group.items()]
         await self._context.store.commit([Absent(keys.SCHEMA)], writes)

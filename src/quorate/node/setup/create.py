@@ -210,10 +210,11 @@ def _interfaces(
 
     All networks need different names and subnets.
     """
+    names = [*networks, *client_networks]
     problems = [
-        name_taken("network", name, f"client_network.{name}")
-        for name in client_networks
-        if name.casefold() in {other.casefold() for other in networks}
+        name_taken("network", name, f"network.{name}" if number < len(networks) else f"client_network.{name}")
+        for number, name in enumerate(names)
+        if name.casefold() in map(str.casefold, names[:number])
     ]
     interfaces: dict[str, Interface] = {}
     if not networks:
