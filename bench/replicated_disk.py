@@ -33,7 +33,7 @@ def main() -> None:
     parser.add_argument("--only", choices=[kind.replace(" ", "-") for kind in KINDS], help="cause only this failure")
     options = parser.parse_args()
     if not shutil.which("qemu-system-x86_64"):
-        print(f"{LEFT_OUT}QEMU is missing; `scripts/setup soak` installs it")
+        print(f"{LEFT_OUT}QEMU is missing; `scripts/setup etcd namespaces qemu` installs it")
         return
     kinds = [kind for kind in KINDS if options.only in (None, kind.replace(" ", "-"))]
     chance, left, pauses_s = random.Random(options.seed), list[str](), defaultdict[str, list[float]](list)

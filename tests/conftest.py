@@ -37,6 +37,7 @@ pytest_plugins = [
     "hidden_faults",
     "leaks",
     "loop_clock",
+    "needs",
     "real_nodes.logs_of_failed_tests",
     "real_nodes.shared_clusters",
     "user_folders",

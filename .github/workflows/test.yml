@@ -31,7 +31,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - run: ./test
+      - run: ./test --strict
 
   parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -63,7 +63,7 @@ jobs:
       - name: Install micromamba, with which the set-up gets actionlint
         if: matrix.part == 'habits'
         uses: mamba-org/setup-micromamba@v2
-      - run: ./test --soak "$PART"
+      - run: ./test --strict --soak "$PART"
         env:
           PART: ${{ matrix.part }}
       - name: Keep the record, so that somebody can commit its new line

@@ -87,6 +87,7 @@ def stories(kind: Kind) -> Iterator[Story]:
             yield story
 
 
+@pytest.mark.slow
 def test_former_owner_never_writes_after_a_takeover_and_the_new_owner_does() -> None:
     taken = 0
     for story in stories(SharedDisk):

@@ -67,6 +67,7 @@ async def use_agent_and_restart(rest: Rest, agent: Path) -> None:
     rest.world.types = InstalledTypes()
 
 
+@pytest.mark.slow
 async def test_every_route_refuses_a_caller_with_too_many_open_requests_and_serves_others(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -138,6 +139,7 @@ async def test_no_route_of_a_new_service_reads_an_agent_in_the_event_loop(rest: 
         assert (await root.post("/v1/groups/web/start")).is_success
 
 
+@pytest.mark.slow
 @pytest.mark.no_cover
 async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_busy(
     rest: Rest, monkeypatch: pytest.MonkeyPatch

@@ -141,6 +141,7 @@ def requests(route: Route, size: int, shape: int) -> Iterator[tuple[str, str, di
             yield "POST", "/v1/changes", {}, {"changes": changes}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "role", ["viewer", *(pytest.param(role, marks=pytest.mark.soak) for role in ("operator", "administrator"))]
 )
@@ -211,6 +212,7 @@ async def test_properties_of_one_object_do_not_compute_the_others(rest: Rest) ->
         assert NAMES[1] in (await http.get("/v1/properties", params={"kind": "group", "object": MISSPELT[1]})).text
 
 
+@pytest.mark.slow
 async def test_colons_in_a_device_and_many_misspelt_names_cost_little(rest: Rest, steps_s: list[float]) -> None:
     disk = {"type": "file_system", "properties": {"device": f"a{':' * 30_000} x"}}
     text = json.dumps({"groups": {"new": {"resources": {"disk": disk}}}})
@@ -233,6 +235,7 @@ async def test_role_is_checked_first_and_sizes_next(tmp_path: Path) -> None:
         assert codes(await http.post("/v1/changes", json={"changes": [{}] * MAX_BODY_VALUES})) == {"too_many_values"}
 
 
+@pytest.mark.slow
 async def test_worker_has_all_that_the_previews_of_an_operator_need(rest: Rest) -> None:
     async with rest.remote("operator") as http:
         for route in (route for route in ROUTES if "preview" in route.query and route.role is Role.OPERATOR):

@@ -128,6 +128,7 @@ def promtool(*words: object, text: str = "") -> None:
     assert checked.returncode == 0, checked.stdout + checked.stderr
 
 
+@pytest.mark.needs("prometheus")
 async def test_names_of_metrics_follow_the_conventions_and_the_page_lists_them_all(rest: Rest) -> None:
     async with rest.remote("viewer") as http:
         text = (await http.get("/metrics")).text
@@ -135,6 +136,7 @@ async def test_names_of_metrics_follow_the_conventions_and_the_page_lists_them_a
     assert set(re.findall(r"\n\| `(quorate_\w+)", PAGE.read_text())) == set(re.findall(r"# TYPE (\w+)", text))
 
 
+@pytest.mark.needs("prometheus")
 def test_each_alert_rule_notices_its_problem_and_nothing_else() -> None:
     rules = Path(__file__).with_name("alert_rules.yaml")
     promtool("test", "rules", rules)
@@ -181,6 +183,7 @@ async def prometheus(folder: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClie
     await reading
 
 
+@pytest.mark.needs("prometheus")
 @pytest.mark.slow
 async def test_prometheus_gets_data_for_each_query_of_the_dashboard_and_the_alert_rules(
     rest: Rest, tmp_path: Path

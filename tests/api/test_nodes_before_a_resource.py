@@ -84,6 +84,7 @@ def test_resource_is_refused_if_its_systemd_unit_exists_on_no_node(nodes: TwoNod
     assert "shop" in nodes.line.run("resource", "list")
 
 
+@pytest.mark.slow
 def test_silent_node_is_named_and_the_resource_is_created(lacking: TwoNodes, monkeypatch: pytest.MonkeyPatch) -> None:
     async def be_silent(question: NodeQuestion) -> None:
         del question
@@ -164,6 +165,7 @@ def ways_to_a_machine(nodes: TwoNodes, tmp_path: Path) -> list[tuple[str, ...]]:
     return [(*way.split(), "--ignore-agent", "--endpoint", f"https://127.0.0.1:{nodes.first.port}") for way in ways]
 
 
+@pytest.mark.slow
 def test_virtual_machine_is_created_only_if_it_is_off_or_runs_on_its_owner(nodes: TwoNodes, tmp_path: Path) -> None:
     for way in ways_to_a_machine(nodes, tmp_path):
         for numbers, said in (((2,), "node2"), ((1, 2), "node1 and node2")):
@@ -204,6 +206,7 @@ def test_no_virtual_machine_is_created_while_a_node_stays_silent(
     nodes.line.run(*ways[-1])  # the node answers the second question
 
 
+@pytest.mark.slow
 def test_properties_are_not_stored_while_a_node_that_is_up_has_not_tried_them(
     nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

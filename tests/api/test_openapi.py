@@ -154,6 +154,7 @@ def is_number(value: object) -> bool:
         return False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", first(1, [2, 400]))
 @pytest.mark.parametrize("label", LABELS)
 def test_answers_are_as_the_openapi_document_says(label: str, count: int, cluster: Cluster) -> None:

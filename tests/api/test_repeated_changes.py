@@ -60,6 +60,7 @@ def example(kind: Any) -> Any:
     return {dict: {}, tuple: [], bytes: "", int: 0}.get(typing.get_origin(kind) or kind, "twelve letters")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("route", REPEATABLE, ids=lambda route: f"{route.method} {route.path}")
 async def test_route_changes_nothing_if_the_cluster_has_made_the_change_already(rest: Rest, route: Route) -> None:
     async with rest.local() as http:

@@ -81,6 +81,7 @@ async def targets(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterat
         await console.stop()
 
 
+@pytest.mark.slow
 async def test_every_route_counts_the_bytes_of_a_body_whatever_its_headers_say(targets: list[Target]) -> None:
     assert len(targets) > 50
     for number, target in enumerate(targets):
@@ -91,6 +92,7 @@ async def test_every_route_counts_the_bytes_of_a_body_whatever_its_headers_say(t
             assert status == b"413" or not target.refuses, target.line
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("headers", ["Content-Length: 60000\r\n\r\n", "Slow: "], ids=["body", "head"])
 async def test_every_route_ends_a_request_that_drips(
     targets: list[Target], headers: str, monkeypatch: pytest.MonkeyPatch

@@ -351,6 +351,7 @@ async def test_stop_request_is_forwarded_to_the_node_that_it_names(rest: Rest) -
     assert (answer.status_code, codes(answer)) == (503, {"node_unreachable"})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", [Fault.UNAVAILABLE, None])
 async def test_node_stops_on_request_although_the_database_does_not_record_it(rest: Rest, fault: Fault | None) -> None:
     """On the last nodes of a cluster, `node stop` was refused, and they did not stop."""

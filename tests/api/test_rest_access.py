@@ -95,6 +95,7 @@ async def test_join_needs_no_certificate_but_a_long_request_without_one_is_refus
                 assert (answer.status_code, codes(answer)) == (413, {"body_too_large"}), route.path
 
 
+@pytest.mark.slow
 async def test_only_a_few_join_requests_read_the_database_at_a_time(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -100,6 +100,7 @@ async def _name_the_module(http: httpx2.AsyncClient, route: Route) -> None:
             await http.post("/v1/changes", params=preview, json=several)
 
 
+@pytest.mark.slow
 async def test_no_route_loads_a_module_that_a_viewer_or_an_operator_names(rest: Rest) -> None:
     types = rest.world.types = TypesInMemory()
     for role in ("viewer", "operator"):
@@ -127,6 +128,7 @@ async def test_viewer_compares_a_file_with_installed_and_used_types(rest: Rest) 
     assert any("schedule" in one["where"] for one in problems), "the type was found by its name in WSFC"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ["viewer", "operator"])
 async def test_preview_needs_the_role_of_its_change_unless_it_only_shows_where_groups_go(rest: Rest, role: str) -> None:
     for_everybody = {f"/v1/groups/{{name}}/{verb}" for verb in ("start", "stop", "move")}
@@ -201,6 +203,7 @@ def _as_node(rest: Rest, headers: Mapping[str, str]) -> httpx2.AsyncClient:
     )
 
 
+@pytest.mark.slow
 async def test_forwarded_request_has_only_the_role_of_its_caller_and_never_gets_the_keys(rest: Rest) -> None:
     for role in (Role.VIEWER, Role.OPERATOR, Role.ADMINISTRATOR):
         async with _as_node(rest, {ON_BEHALF_OF: "ann", WITH_ROLE: role.name.lower()}) as http:

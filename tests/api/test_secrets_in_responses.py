@@ -95,6 +95,7 @@ async def responses(folder: Path, role: str, secrets: dict[str, str]) -> dict[st
     return {request: RANDOM.sub("", text) for request, text in found.items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ["viewer", "operator"])
 async def test_clusters_that_differ_only_in_their_secrets_give_the_same_responses(
     tmp_path_factory: pytest.TempPathFactory, role: str

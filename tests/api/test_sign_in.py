@@ -96,6 +96,7 @@ async def refused_everywhere(console: Console, session: str | None) -> None:
                 assert answer.status_code == 403, (method, route.path)
 
 
+@pytest.mark.slow
 async def test_console_can_do_nothing_without_a_valid_session(console: Console) -> None:
     await console.set_password("ann")
     session = await console.session(name="ann", password=PASSWORD)

@@ -115,6 +115,7 @@ async def test_certificate_of_a_witness_host_is_refused_by_every_route(network: 
     await refused_everywhere(network, network.client(write(network.root / "third", certificate.encode(), key)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "authority", [(key_names.NODE_CA, key_names.NODE_CA_KEY), (key_names.USER_CA, key_names.USER_CA_KEY)]
 )

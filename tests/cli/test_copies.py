@@ -201,6 +201,7 @@ def test_no_route_fails_or_stores_a_copy_if_it_gets_copies(proxy: CommandLine, t
             assert answer.status_code != 500, f"{route.method} {path}: {answer.text}"
 
 
+@pytest.mark.slow
 def test_health_check_of_a_copy_must_not_ask_the_node_with_the_address(proxy: CommandLine) -> None:
     assert "127.0.0.1" in proxy.run("resource", "set", "proxy/server", "health_check=http://10.77.9.100/", status=2)
     proxy.run("resource", "set", "proxy/server", "health_check=http://10.77.9.10/")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 
+import pytest
 from command_tree import COMMANDS
 from in_memory.command_line import CommandLine
 from in_memory.node_in_memory import NodeInMemory
@@ -213,6 +214,7 @@ def make(line: CommandLine) -> dict[str, list[str]]:
     }
 
 
+@pytest.mark.slow
 def test_preview_changes_nothing_and_shows_what_would_stop_start_or_move(line: CommandLine) -> None:
     words = make(line)
     before = line.world.engine.engine.revision

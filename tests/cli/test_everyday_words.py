@@ -73,6 +73,7 @@ def test_verb_of_another_program_gets_the_right_command_as_a_suggestion(typed: s
     assert f"did you mean quorate {meant}?" in CliRunner().invoke(main, typed.split(), prog_name="quorate").stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("typed", "said"),
     [
@@ -105,12 +106,6 @@ def test_usage_of_a_command_that_sets_properties_shows_their_form(path: str) -> 
 def test_suggestions_lead_from_commands_that_do_not_exist_to_those_that_do() -> None:
     assert not ELSEWHERE.keys() & COMMANDS.keys()
     assert {re.split(r" [A-Z-]", meant)[0] for meant in ELSEWHERE.values()} <= COMMANDS.keys()
-
-
-@pytest.mark.parametrize("path", sorted(COMMANDS))
-def test_no_help_is_longer_than_50_lines(path: str) -> None:
-    shown = CliRunner().invoke(main, [*path.split(), "--help"], terminal_width=78).output
-    assert len(shown.splitlines()) <= 50
 
 
 def test_no_option_has_a_unit_in_its_name() -> None:

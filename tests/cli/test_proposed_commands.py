@@ -48,6 +48,7 @@ def fault(words: list[str]) -> str:
     return ""
 
 
+@pytest.mark.slow
 @pytest.mark.no_cover
 def test_every_command_that_a_message_proposes_exists() -> None:
     found = {

@@ -95,6 +95,7 @@ def test_status_command_prints_the_same_on_a_terminal_without_libraries(
     assert (b"\x1b[" in quick[1]) == ("NO_COLOR" not in environment)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "environment",
     [{"LC_ALL": "C"}, {"PYTHONIOENCODING": "iso-8859-1"}, {"TERM": "dumb"}],
@@ -150,6 +151,7 @@ SLOW = (
 MOST_OWN_MODULES = 125
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", EVERYDAY)
 def test_everyday_command_loads_only_what_it_needs(line: CommandLine, words: str) -> None:
     """Loading takes nearly all the time of a command. `bench/cli.py` measures that time."""

@@ -118,6 +118,7 @@ def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(
         nodes.call(nodes.first.release_answers)
 
 
+@pytest.mark.slow
 def test_node_that_cannot_change_anything_now_is_left_for_another_one(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         nodes.worlds[0].store.inject(*[Fault.UNAVAILABLE] * 200)

@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
+import pytest
 from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
@@ -17,6 +18,7 @@ EXAMPLE: Final = re.compile(r"```python\n(.*?)```\n(?:\n```text\n(.*?)```)?", re
 LIMIT_S: Final = 60.0
 
 
+@pytest.mark.slow
 def test_examples_work_one_after_the_other_and_print_what_the_page_says(nodes: TwoNodes) -> None:
     found = [(program, printed) for program, printed in EXAMPLE.findall(PAGE.read_text())]
     assert len(found) == 6

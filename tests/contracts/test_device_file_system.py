@@ -28,7 +28,7 @@ from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.ports.quorum_storage import ClaimRefused, Control, Progress, StorageLost
 from quorate.runtime.overriding import override
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("iscsi")]
 
 LIMIT_S = 60.0
 NOTHING = Progress()

@@ -9,6 +9,7 @@ from contextlib import aclosing
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from servers.etcd_members import EtcdMembers, running_members
 from servers.etcd_pki import certificates, client_context
 
@@ -98,6 +99,7 @@ async def test_acknowledged_writes_survive_crashes_and_watches_miss_nothing(thre
             assert [item.key for item in snapshot.items] == keys
 
 
+@variant
 async def test_reads_writes_and_watches_use_another_member_when_the_own_one_hangs(three: EtcdMembers) -> None:
     own = next(name for name in three.names if name != three.leader())
     async with asyncio.timeout(4 * PATIENCE_S), EtcdClient(three.client_urls(own)) as etcd_client:

@@ -267,6 +267,7 @@ async def test_member_without_a_leader_refuses_watches_on_one_connection(tmp_pat
             assert (connection._stream > 20, others) == (True, [])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("in_virtual_time")
 @pytest.mark.parametrize("repeatable", [False, True])
 async def test_database_that_fails_for_long_is_asked_less_often_until_it_answers(*, repeatable: bool) -> None:

@@ -76,6 +76,7 @@ async def test_missing_fence_agent_gives_a_message_and_no_exit_status(world: Wor
     assert answer.words
 
 
+@pytest.mark.slow
 async def test_fence_agent_that_hangs_is_killed_with_its_child_process(tmp_path: Path) -> None:
     world = Real(tmp_path)
     answer = await world.agents.call(world.name, {**world.inputs, "how": "hang", "action": "off"}, 2.0)

@@ -21,6 +21,8 @@ from quorate.model.base import encode
 from quorate.model.quorum.light_witness import BOTH, MAX_RECORD_BYTES, LightRecord
 from quorate.ports.light_witness import LightWitness, WitnessLost
 
+pytestmark = pytest.mark.needs("azurite")
+
 
 class World(Protocol):
     def way(self, node: int) -> LightWitness: ...

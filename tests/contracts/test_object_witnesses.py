@@ -21,7 +21,7 @@ from quorate.model.base import encode
 from quorate.model.quorum.light_witness import BOTH, MAX_RECORD_BYTES, LightRecord
 from quorate.ports.light_witness import LightWitness, WitnessLost
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("azurite")]
 KINDS: tuple[Kind, ...] = ("s3", "azure")
 LIMIT_S = 120.0
 OTHER_KEY = "A" * 86 + "=="

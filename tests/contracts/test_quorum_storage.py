@@ -187,7 +187,14 @@ def world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
     return TwinWorld() if request.param == "twin" else DirectoryWorld(tmp_path)
 
 
-@pytest.fixture(params=["twin", "directory", "multipath", pytest.param("device", marks=pytest.mark.root)])
+@pytest.fixture(
+    params=[
+        "twin",
+        "directory",
+        "multipath",
+        pytest.param("device", marks=[pytest.mark.root, pytest.mark.needs("iscsi")]),
+    ]
+)
 def slow_world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
     """A storage that releases a lock some time after its holder dies, and perhaps before."""
     if request.param == "multipath":
@@ -199,7 +206,14 @@ def slow_world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
 
 
 @pytest.fixture(
-    params=["twin", "directory", "slow twin", "nfs", "multipath", pytest.param("device", marks=pytest.mark.root)]
+    params=[
+        "twin",
+        "directory",
+        "slow twin",
+        "nfs",
+        "multipath",
+        pytest.param("device", marks=[pytest.mark.root, pytest.mark.needs("iscsi")]),
+    ]
 )
 def any_world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
     """Every kind of storage, no matter when it releases a lock."""
@@ -467,6 +481,7 @@ def test_claim_can_be_read_back_and_an_incomplete_one_is_refused() -> None:
 
 
 @pytest.mark.root
+@pytest.mark.needs("iscsi")
 async def test_former_holder_can_no_longer_renew_after_another_node_took_the_device(device_world: DeviceWorld) -> None:
     sleeper = await claimed(device_world, 1)
     await sleeper.renew(Progress(1, 1))
@@ -482,6 +497,7 @@ async def test_former_holder_can_no_longer_renew_after_another_node_took_the_dev
 
 
 @pytest.mark.root
+@pytest.mark.needs("iscsi")
 async def test_a_node_that_restarts_takes_its_own_reservation_back(device_world: DeviceWorld) -> None:
     await claimed(device_world, 1)
     seen = (await device_world.way(1).evidence()).claim
@@ -493,6 +509,7 @@ async def test_a_node_that_restarts_takes_its_own_reservation_back(device_world:
 
 
 @pytest.mark.root
+@pytest.mark.needs("iscsi")
 async def test_file_system_is_mounted_only_while_the_node_has_the_reservation(device_world: DeviceWorld) -> None:
     medium = device_world.way(1).medium
     assert isinstance(medium, FolderMedium)
@@ -506,6 +523,7 @@ async def test_file_system_is_mounted_only_while_the_node_has_the_reservation(de
 
 
 @pytest.mark.root
+@pytest.mark.needs("iscsi")
 async def test_damaged_record_on_a_quorum_device_is_refused_with_a_remedy(device_world: DeviceWorld) -> None:
     await (await claimed(device_world, 1)).give_up()
     whole = device_world.snapshot()

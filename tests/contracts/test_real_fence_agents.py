@@ -19,7 +19,7 @@ from quorate.model.fencing import FenceDevice
 from quorate.ports.fencing import AgentAnswer
 from quorate.schema.fencing import FenceTest, NewFenceDevice
 
-pytestmark = pytest.mark.slow  # `./test --fast` does not install the package
+pytestmark = [pytest.mark.slow, pytest.mark.needs("fence-agents")]
 
 AGENTS: Final = InstalledAgents("/usr/sbin")
 LIMIT_S: Final = 120
@@ -33,7 +33,6 @@ def controller(tmp_path: Path) -> Iterator[Controller]:
 
 async def call(agent: str, parameters: dict[str, str], action: str, **secrets: str) -> AgentAnswer:
     """Call an agent with the lines that the cluster gives it to fence node 3."""
-    assert AGENTS.has(agent), "install the package fence-agents: scripts/setup tests"
     device = FenceDevice(name="device", agent=agent, plugs={"3": "7"}, parameters=parameters)
     return await AGENTS.call(agent, agent_inputs(device, secrets, 3, "node3", action), LIMIT_S)
 

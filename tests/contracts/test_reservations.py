@@ -17,7 +17,7 @@ from quorate.adapters.scsi.shared_disk import SharedDisk
 ONE, TWO, THREE = 0x0001_0000_0000_0001, 0x0002_0000_0000_0001, 0xFFFF_FFFF_FFFF_FFFF
 
 
-@pytest.fixture(params=["twin", pytest.param("tgt", marks=pytest.mark.root)])
+@pytest.fixture(params=["twin", pytest.param("tgt", marks=[pytest.mark.root, pytest.mark.needs("iscsi")])])
 def target(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Target | MemoryTarget]:
     if request.param == "twin":
         yield MemoryTarget()

@@ -13,6 +13,7 @@ from decisions.statements import findings, repetitions
 SITUATIONS = sorted((FOLDER / "outputs").glob("*.txt"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", SITUATIONS, ids=lambda path: path.stem)
 def test_every_statement_about_nodes_groups_and_times_is_true(path: Path) -> None:
     """At the end of the situation, the outputs that its transcript leaves out are checked, too."""
@@ -64,6 +65,7 @@ WRONG = [
 """A situation, a command, some words of its output, and false words in their place."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("situation", "words", "true", "false"), WRONG, ids=[one[3] for one in WRONG])
 def test_false_statement_is_found(situation: str, words: str, true: str, false: str) -> None:
     stage, command = ReaderStage(), f"quorate {words}"

@@ -7,7 +7,6 @@ import shutil
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import require_root
 from real_nodes.hosted_processes import hosted_processes
 
 from quorate.adapters.alerts import RealAlertSender
@@ -68,7 +67,6 @@ def test_type_whose_path_declares_no_use_is_refused() -> None:
 @pytest.fixture
 def home(tmp_path: Path) -> Path:
     """A folder of the user nobody. Its folder `bin`, with the script `run`, belongs to root. `safe` is a copy of it."""
-    require_root()
     script = tmp_path / "home/bin/run"
     script.parent.mkdir(parents=True)
     script.write_text(f"#!/bin/sh\ntouch {tmp_path}/ran\n")

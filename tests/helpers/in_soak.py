@@ -12,6 +12,12 @@ SEED_VARIABLE: Final = "QUORATE_TEST_SEED"
 SEED: Final = int(os.environ.get(SEED_VARIABLE, "0"))
 """The seed for everything that tests draw at random. It is 0 in `./test`, and new in each run of the soak."""
 
+variant: Final = pytest.mark.soak(part="variants")
+"""Marks a test of some seconds whose subject has another test in `./test`. It must need no test before it.
+
+The part `variants` of the soak runs all of them, with the timings that users get.
+"""
+
 
 def first(count: int, values: Sequence[object]) -> list[object]:
     """Mark every value after the first `count` for the soak."""

@@ -44,6 +44,7 @@ def test_the_usual_configurations_have_no_part_that_is_left_out() -> None:
     assert Result.of(import_keepalived(USUAL_KEEPALIVED, "it")).codes == {"priorities", "check", "majority"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("addition", ["attribute", "element", "value"])
 def test_an_unknown_addition_anywhere_in_a_cib_is_reported(addition: str) -> None:
     before, lost = from_pacemaker(USUAL_CIB), []

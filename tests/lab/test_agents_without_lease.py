@@ -6,11 +6,12 @@ import contextlib
 from collections.abc import Iterator
 
 import pytest
+from in_soak import variant
 from promises import check_one_owner
 from real_nodes.silences import listed
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("ocf")]
 NODES = ("node1", "node2", "node3")
 ADDRESS, LINK = "10.77.9.131", "/run/agent-link"
 LOG = "/var/log/quorate/agent-stop.log"
@@ -64,6 +65,7 @@ def test_agents_on_every_node_run_again_after_an_outage_of_all_networks(three_ma
         cluster.until_answering(*NODES)
 
 
+@variant
 def test_failing_stop_holds_only_its_own_group_and_the_status_names_the_reboot(three_machines: Cluster) -> None:
     cluster, node = three_machines, PREFERRED_NODE
     kept = "/run/kept"

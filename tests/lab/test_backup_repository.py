@@ -13,7 +13,12 @@ from servers.postgresql_programs import programs_of
 from quorate.lab.plan import SHARED_POINT, LabError
 from quorate.lab.scenario import Scenario
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.soak,
+    pytest.mark.timeout(900),
+    pytest.mark.needs("postgresql", "pgbackrest"),
+]
 
 SHARED = f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4,repo1-bundle=y"  # quick backups
 RESTORE = ("postgresql", "restore", "--yes", "--timeout", "2min")

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 from kit_cases import BY_TYPE, DISK, Case, empty_disk, options_of, prepare
-from real_nodes.host_under_test import require_root
 from real_nodes.made_labs import machine_alone, namespaced
 
 from quorate.lab.plan import FOLDER_ENVIRONMENT
@@ -19,16 +18,27 @@ from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, ReplicaTria
 from quorate.resources import find_manifest
 from quorate.runtime.overriding import override
 
-pytestmark = [pytest.mark.root, pytest.mark.soak]
+pytestmark = pytest.mark.root
 
 SINGLE = [name for name, case in BY_TYPE.items() if case.clients is None]
 REPLICATED = [name for name, case in BY_TYPE.items() if case.clients is not None and not case.preparation]
 PREPARED_REPLICAS = [name for name in BY_TYPE if name not in (*SINGLE, *REPLICATED)]
 
 
-@pytest.mark.parametrize("name", SINGLE)
+@pytest.mark.shows("virtual_machine")
+@pytest.mark.needs("libvirt")
+def test_virtual_machine_passes_the_kit(tmp_path: Path) -> None:
+    check_on_a_machine("virtual_machine", tmp_path)
+
+
+@pytest.mark.soak
+@pytest.mark.needs("systemd", "ocf", "nginx", "podman", "lvm", "nfs", "samba", "bind")
+@pytest.mark.parametrize("name", [name for name in SINGLE if name != "virtual_machine"])
 def test_built_in_type_passes_the_kit_on_a_machine(name: str, tmp_path: Path) -> None:
-    require_root()
+    check_on_a_machine(name, tmp_path)
+
+
+def check_on_a_machine(name: str, tmp_path: Path) -> None:
     case, needs_systemd = BY_TYPE[name], "unit" in find_manifest(name).handle_kinds
     with empty_disk(tmp_path / "image") as disk, machine_alone("kit", systemd=needs_systemd) as lab:
         prepare(lab, lab.machine(1), f"ln -s {disk} {DISK}\n{case.preparation}")
@@ -38,11 +48,12 @@ def test_built_in_type_passes_the_kit_on_a_machine(name: str, tmp_path: Path) ->
     assert len(checks) > 4, "it has started"
 
 
+@pytest.mark.soak
+@pytest.mark.needs("etcd", "postgresql", "redis", "ocf")
 @pytest.mark.parametrize("name", REPLICATED)
 def test_replicated_type_passes_the_kit_with_each_kind_of_failure(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    require_root()
     monkeypatch.delenv(FOLDER_ENVIRONMENT, raising=False)
     clients = BY_TYPE[name].clients
     assert clients is not None
@@ -68,6 +79,8 @@ class PreparedTrial(ReplicaTrial):
         super().wait_for_replicas()
 
 
+@pytest.mark.soak
+@pytest.mark.needs("etcd", "postgresql", "redis", "ocf")
 @pytest.mark.parametrize("name", PREPARED_REPLICAS)
 def test_replicas_that_need_prepared_machines_pass_the_kit(name: str, tmp_path: Path) -> None:
     """Only the first six kinds of failure. In the others, a machine that has just lost power must serve the clients."""

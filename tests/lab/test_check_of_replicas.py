@@ -22,7 +22,7 @@ from quorate.lab.type_check.replicas import check_replicas
 from quorate.resources.loading.own_types import load_from
 from quorate.resources.postgresql.manifest import MANIFEST
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(600), pytest.mark.needs("postgresql")]
 
 KINDS: Final = 9
 CARELESS: Final = '''

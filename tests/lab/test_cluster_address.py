@@ -12,7 +12,7 @@ from real_nodes.under_watch import Cluster, under_watch
 from quorate.lab.scenario import ADDRESS as SERVICE_ADDRESS
 from quorate.runtime.own_programs import python_module
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("curl")]
 
 ADDRESS = "10.77.9.200"
 FORMER_ADDRESS = "10.77.9.201"
@@ -82,6 +82,7 @@ def test_validation_does_not_probe_service_addresses_because_their_next_owner_wo
     assert SERVICE_ADDRESS not in probed
 
 
+@pytest.mark.shows("cloud_address", "probe_port")
 def test_routed_address_and_probe_port_move_although_the_cloud_fails(cluster: Cluster) -> None:
     def places() -> list[tuple[bool, bool]]:
         found = (cluster.execute(node, "sh", "-c", "ip address show lo; ss -Hltn") for node in ("node1", "node3"))

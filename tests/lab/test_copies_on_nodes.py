@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from real_nodes.under_watch import Cluster, until
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("haproxy", "procps")]
 
 NODES = ("node1", "node2", "node3")
 

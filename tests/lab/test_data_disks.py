@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
+from in_soak import variant
 from promises import check_nothing_lost
 from real_nodes.made_labs import quorate, quorate_output, shown
 from real_nodes.under_watch import Cluster, under_watch, until
@@ -54,6 +55,7 @@ def test_disk_is_not_used_a_second_time_under_another_name(cluster: Cluster) -> 
     assert "belongs to resource first-disk" in quorate(cluster.lab, 2, *words).stderr
 
 
+@variant
 def test_status_warns_before_the_disk_is_full(cluster: Cluster) -> None:
     def warns() -> bool:
         return "of resource first-disk on node1 has used 9" in str(shown(cluster.lab, "status"))

@@ -20,7 +20,12 @@ from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_POINT
 from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.replicas import ADDRESS, ClientCommands, Clients, ReplicaTrial, let_fail
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.soak,
+    pytest.mark.timeout(900),
+    pytest.mark.needs("postgresql", "pgbackrest"),
+]
 
 DISK = "/var/lib/quorate/database"
 PSQL = "psql -U postgres -XAtq"

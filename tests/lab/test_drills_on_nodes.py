@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from in_soak import variant
 from real_nodes.under_watch import Cluster, under_watch, until
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -16,6 +17,7 @@ def drills(cluster: Cluster) -> list[dict[str, Any]]:
     return found
 
 
+@variant
 def test_isolated_node_returns_by_itself_after_its_group_has_moved(three_machines: Cluster) -> None:
     cluster = three_machines
     with under_watch(cluster):

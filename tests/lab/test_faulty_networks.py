@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from real_nodes.cable import hear_announcements
 from real_nodes.made_labs import seen_from_here, state_folder
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
@@ -108,6 +109,7 @@ def stop(cluster: Cluster, node: str) -> None:
     until(f"{node} has ended", lambda: not backends.processes_by_role(cluster.lab.backend.processes(machine)), LIMIT_S)
 
 
+@variant
 def test_service_address_is_announced_again_after_a_cut_network_has_healed(cluster: Cluster) -> None:
     """The client hears a whole series. The rest of an earlier series is shorter, and each minute brings only one."""
     with under_watch(cluster), ThreadPoolExecutor() as pool:
@@ -121,6 +123,7 @@ def test_service_address_is_announced_again_after_a_cut_network_has_healed(clust
         until_healthy(cluster)
 
 
+@variant
 def test_network_that_loses_large_packets_is_reported_and_not_used(cluster: Cluster) -> None:
     """Heartbeats still pass. Once every database connection hung on such a network, and a moved group did not start."""
     large = 'iifname "net-a" meta length > 1000', 'oifname "net-a" meta length > 1000'
@@ -182,6 +185,7 @@ def test_packets_to_the_heartbeat_port_are_refused_on_another_network(cluster: C
     assert cluster.execute("client", "python3", "-c", refused).strip() == "refused"
 
 
+@variant
 def test_status_names_the_cause_if_a_firewall_keeps_a_node_from_joining(cluster: Cluster) -> None:
     stop(cluster, "node3")
     with dropping(cluster, ("node3",), "udp dport 7401", "udp dport 7401"):

@@ -12,7 +12,13 @@ from real_nodes.under_watch import until
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(400)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(400),
+    pytest.mark.needs("systemd", "ssh", "nginx", "postgresql", "ocf", "procps", "curl"),
+]
 
 KEY, KNOWN, ALLOWED = "/etc/ssh/lab_key", "/etc/ssh/lab_hosts", "/etc/ssh/lab_allowed"
 LOSE_THE_JOIN = "case $SSH_ORIGINAL_COMMAND in *node?join*) kill -9 $PPID;; *) eval $SSH_ORIGINAL_COMMAND;; esac"

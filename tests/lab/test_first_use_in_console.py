@@ -14,7 +14,13 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(400)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(400),
+    pytest.mark.needs("systemd", "nginx", "postgresql", "chromium"),
+]
 
 WRONG_FILE = "/etc/nginx/conf.d/wrong.conf"
 

@@ -15,7 +15,27 @@ from real_nodes.under_watch import until
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(300),
+    pytest.mark.needs(
+        "systemd",
+        "procps",
+        "psmisc",
+        "redis",
+        "postgresql",
+        "nfs",
+        "samba",
+        "lvm",
+        "podman",
+        "libvirt",
+        "qemu",
+        "ocf",
+        "nginx",
+    ),
+]
 
 LIMIT_S = 45.0
 TRIED = {name: one for name, one in HABITS.items() if isinstance(one, Habits)}

@@ -16,7 +16,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT_NETWORK
 from quorate.lab.scenario import ADDRESS
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.needs("systemd", "haproxy", "curl")]
 
 PAGE = (Path(__file__).parents[2] / "docs/howto/copies.md").read_text()
 NODES = (1, 2, 3)

@@ -15,7 +15,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK
 from quorate.lab.scenario import PROGRAM
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.needs("curl")]
 
 PROXY = """
 import socket

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 from fence_program import install
 from in_every_process.inner_faults import SWITCH, Fault
+from in_soak import variant
 from own_user import OWN_USER
 from real_nodes.made_labs import on_loopback, quorate_output, shown
 from real_nodes.under_watch import until
@@ -82,6 +83,7 @@ def failed_tasks(lab: Lab, node: int) -> str:
     )
 
 
+@variant
 def test_group_fails_over_while_every_task_that_is_not_essential_raises_errors(lab: Lab) -> None:
     with failover_during(lab, "errors"):
         for task in ("alerts", "fencing", "member health", "resource types", "votes"):

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from real_nodes.made_labs import A_PROGRAM, node_states, quorate, quorate_output, run_program, shown
 from real_nodes.real_processes import priority_of
 from real_nodes.under_watch import until
@@ -172,6 +173,7 @@ def test_resource_with_its_own_host_restarts_when_that_host_is_killed(lab: Lab) 
     quorate_output(lab, 1, "group", "show", "app")
 
 
+@variant
 @pytest.mark.conformance("RM-05")
 def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab) -> None:
     def state(group: str) -> str:
@@ -188,6 +190,7 @@ def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab
     quorate_output(lab, 1, "group", "destroy", "bad", "--yes")
 
 
+@variant
 @pytest.mark.conformance("SP-04", "SP-06")
 def test_resource_in_maintenance_stays_online_although_its_program_ends(lab: Lab) -> None:
     def flags() -> dict[str, str]:
@@ -214,6 +217,7 @@ def test_resource_in_maintenance_stays_online_although_its_program_ends(lab: Lab
     quorate_output(lab, 1, "resource", "set", "sleeper", "--is-alive-poll-interval-ms", "60000")
 
 
+@variant
 @pytest.mark.conformance("RS-08", "RS-11", "RS-12", "DP-18", "RM-16")
 def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: Lab, tmp_path: Path) -> None:
     heard = tmp_path / "heard"
@@ -263,6 +267,7 @@ def test_explain_names_the_limit_that_a_program_reached_or_no_node_can_enforce(l
     quorate_output(lab, 1, "group", "destroy", "small", "--yes")
 
 
+@variant
 def test_resource_that_waits_for_its_restart_is_not_shown_as_given_up(lab: Lab) -> None:
     quorate_output(lab, 1, "resource", "set", "sleeper", "--restart-delay-ms", "3600000")
     for verb in ("stop", "start"):  # resets the count of restarts
@@ -285,6 +290,7 @@ def test_lab_on_loopback_does_not_change_the_addresses_of_the_host(lab: Lab, hos
     assert addresses() == host_addresses
 
 
+@variant
 def test_a_node_that_runs_is_not_started_twice(lab: Lab) -> None:
     """A second start once ended the resources of the running node, and took over its sockets."""
     before = sleepers(lab, 1)

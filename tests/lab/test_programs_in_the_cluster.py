@@ -113,6 +113,7 @@ def redis_folder() -> Iterator[Path]:
         yield folder
 
 
+@pytest.mark.needs("ocf", "redis")
 @pytest.mark.soak
 @pytest.mark.parametrize("moves", [False, True])
 def test_redis_is_promoted_by_its_agent(three_machines: Cluster, redis_folder: Path, *, moves: bool) -> None:
@@ -130,6 +131,7 @@ def test_redis_is_promoted_by_its_agent(three_machines: Cluster, redis_folder: P
     cli(1, "group", "destroy", "cache", "--yes")
 
 
+@pytest.mark.shows("scheduled_job")
 def test_interrupted_run_of_a_job_is_repeated_on_the_next_owner_and_both_runs_are_in_the_history(
     three_machines: Cluster,
 ) -> None:

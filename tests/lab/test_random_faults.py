@@ -50,7 +50,13 @@ SEED = int(os.environ.get("QUORATE_TEST_SEED", "0"))
 FAULTS = int(os.environ.get("QUORATE_TEST_FAULTS", "100"))
 LIMIT_S = 120.0
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(30 * FAULTS + 5 * LIMIT_S)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(30 * FAULTS + 5 * LIMIT_S),
+    pytest.mark.needs("systemd", "ocf", "nginx", "haproxy", "postgresql", "pgbackrest", "procps"),
+]
 
 NODES = ("node1", "node2", "node3")
 ROLES = ("sentinel", "service", "etcd", "host")

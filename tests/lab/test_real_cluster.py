@@ -9,6 +9,7 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from in_soak import variant
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.lab import failover_phases
@@ -35,6 +36,7 @@ def test_three_nodes_form_a_cluster_and_all_vote(cluster: Cluster) -> None:
     assert (store["majority"], store["further_losses"]) == (2, 1)
 
 
+@pytest.mark.shows("generic_application")
 def test_new_group_is_online_on_its_preferred_node_and_moves_on_request(cluster: Cluster) -> None:
     group = cluster.read_json("node3", "group", "show", GROUP)
     assert (group["state"], group["owner"]) == ("online", PREFERRED_NODE)
@@ -155,6 +157,7 @@ def test_group_stays_online_when_its_service_restarts_without_the_database(clust
         assert group_processes(cluster.lab, cluster.lab.machine(PREFERRED_NODE)) == servers
 
 
+@variant
 @pytest.mark.parametrize(
     "fault",
     [("kill", "sentinel", "etcd"), pytest.param(("pause", "sentinel", "service"), marks=pytest.mark.soak)],

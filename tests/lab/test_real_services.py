@@ -12,6 +12,7 @@ import signal
 from collections.abc import Iterator
 
 import pytest
+from in_soak import variant
 from promises import check_one_owner
 from real_nodes.made_labs import node_states, quorate, quorate_output, shown, voters_up, with_systemd
 from real_nodes.process_watch import can_run
@@ -22,7 +23,12 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(240)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.timeout(240),
+    pytest.mark.needs("systemd", "ocf", "nginx", "postgresql", "procps", "psmisc"),
+]
 
 LIMIT_S = 60.0
 NODES = (1, 2, 3)
@@ -108,6 +114,7 @@ def group(lab: Lab, *resources: str) -> Iterator[None]:
 # ---------------------------------------------------------------- units
 
 
+@variant
 def test_postgresql_of_debian_is_refused_as_umbrella_and_moves_as_its_real_unit(lab: Lab) -> None:
     version = shell(lab, 1, "ls /usr/lib/postgresql")
     for node in NODES:
@@ -127,6 +134,7 @@ def test_postgresql_of_debian_is_refused_as_umbrella_and_moves_as_its_real_unit(
         check_only_on(lab, 2, "pg_isready")
 
 
+@variant
 def test_one_time_unit_requires_a_proof_and_is_stopped_when_the_lease_ends(lab: Lab) -> None:
     unit = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=touch /run/tunnel\nExecStop=rm /run/tunnel\n"
     install(lab, {"tunnel.service": unit})
@@ -149,6 +157,7 @@ def test_one_time_unit_requires_a_proof_and_is_stopped_when_the_lease_ends(lab: 
         until_whole(lab)
 
 
+@variant
 def test_group_stays_if_the_stop_command_of_its_one_time_unit_fails(lab: Lab) -> None:
     install(
         lab,
@@ -164,6 +173,7 @@ def test_group_stays_if_the_stop_command_of_its_one_time_unit_fails(lab: Lab) ->
         until("the move ends", lambda: where(lab, "test -e /run/stuck") == [2], LIMIT_S)
 
 
+@variant
 def test_unit_that_does_not_stop_keeps_no_other_unit_from_being_controlled(lab: Lab) -> None:
     waits = "ExecStop=sh -c 'while test -e /run/hold; do sleep 0.2; done'\nTimeoutStopSec=infinity\n"
     unit = "[Service]\nExecStart=sleep 86426\n"
@@ -185,6 +195,7 @@ def test_unit_that_does_not_stop_keeps_no_other_unit_from_being_controlled(lab: 
     cluster(lab, "group delete s --force")
 
 
+@pytest.mark.shows("systemd:")
 def test_socket_and_companion_of_a_unit_move_with_it_and_start_nowhere_else(lab: Lab) -> None:
     enabled = "[Install]\nWantedBy=multi-user.target\n"
     units = {
@@ -225,6 +236,7 @@ def test_neither_su_in_a_script_nor_a_later_settings_file_lets_a_unit_outlive_th
         check_one_owner(where(lab, "systemctl is-active legacy", (3,)))
 
 
+@variant
 def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: Lab) -> None:
     unit = "[Service]\nExecStart=sleep 86427\nRestart=always\n"
     install(lab, {"calm.service": unit, "/usr/local/bin/with-su": SU_SCRIPT})
@@ -278,6 +290,7 @@ def test_unit_runs_on_while_systemd_replaces_itself_and_fails_if_its_clean_up_ha
 # ---------------------------------------------------------------- agents, scripts and checks
 
 
+@variant
 def test_agent_writes_a_true_pid_file_and_a_check_sees_the_machine(lab: Lab) -> None:
     check = "--health-check 'command:/usr/bin/killall -0 systemd-journald' --health-check-user root"
     with group(lab, f"web --type ocf:heartbeat:nginx --set configfile=/etc/nginx/nginx.conf {check}"):
@@ -289,6 +302,7 @@ def test_agent_writes_a_true_pid_file_and_a_check_sees_the_machine(lab: Lab) -> 
         assert not [code for code in problems(lab) if "health" in code]
 
 
+@variant
 def test_pg_ctl_finds_the_server_of_the_type_postgresql(lab: Lab) -> None:
     values = "--set data_folder=/var/lib/postgresql/own --set port=5440"
     with group(lab, f"db --type postgresql {values} --possible-owner node3"):
@@ -312,6 +326,7 @@ SENTINEL, HOST, HELPER, GUARD = b"node.sentinel", b"quorate.resource_host", b"pr
 KILL, STOP = signal.SIGKILL, signal.SIGSTOP
 
 
+@variant
 @pytest.mark.parametrize(
     "signals",
     [
@@ -351,6 +366,7 @@ def test_service_that_was_started_with_su_is_ended_by_one_survivor(lab: Lab, sig
                     os.kill(pid, signal.SIGCONT)
 
 
+@variant
 def test_node_that_returns_stops_what_its_agents_have_left_and_reports_the_rest(lab: Lab) -> None:
     link = "test -L /etc/expire"
     with group(lab, "link --type ocf:heartbeat:symlink --set link=/etc/expire --set target=/etc/hostname"):

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from promises import check_nothing_lost
 from real_nodes.made_labs import namespaced
 from real_nodes.postgresql_backups import upgrade_scripts
@@ -26,7 +27,7 @@ from quorate.model.base import decode, encode, replace
 from quorate.resource_host.lifecycle.state_machine import STEADY_S
 from quorate.schema.objects import ReplicationView
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql", "pgbackrest")]
 
 ADDRESS = "10.77.9.110"
 DISK = "/var/lib/quorate/database"
@@ -58,6 +59,7 @@ def scenario(three_machines: Cluster) -> Iterator[Scenario]:
             scenario.cli(1, "group", "destroy", group, "--yes")
 
 
+@pytest.mark.shows("postgresql")
 def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     for wrong, message in (
@@ -77,6 +79,7 @@ def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(sc
     assert [check.fault for check in checks] == ["", ""]
 
 
+@variant
 def test_new_primary_goes_on_alone_if_no_replica_can_follow_it(scenario: Scenario) -> None:
     target = "node2" if primary_of(scenario) != "node2" else "node3"
 
@@ -107,6 +110,7 @@ def answer_of(scenario: Scenario, node: object, statement: str) -> str:
     return shell_on(scenario, node, f'ADDRESS=127.0.0.1; {PSQL} "{statement}" 2>&1 || true')
 
 
+@variant
 def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Scenario) -> None:
     trial, lab = ReplicaTrial(scenario, "db", random.Random(1)), scenario.lab
     trial.wait_for_replicas()
@@ -158,6 +162,7 @@ def test_client_with_a_list_of_hosts_passes_a_frozen_primary(scenario: Scenario)
     trial.wait_for_replicas()
 
 
+@variant
 def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
@@ -174,6 +179,7 @@ def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenari
     trial.wait_for_replicas()
 
 
+@variant
 def test_primary_runs_on_during_an_upgrade_of_its_node_and_can_move_afterwards(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
@@ -293,6 +299,7 @@ def test_move_goes_back_if_the_group_fails_after_the_promotion(scenario: Scenari
     scenario.cli(1, "resource", "delete", "app")
 
 
+@variant
 def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
@@ -312,6 +319,7 @@ def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: 
     assert shell_on(scenario, 1, local) == "1\n"
 
 
+@variant
 def test_replicas_follow_the_data_of_pg_upgrade_and_the_way_back(scenario: Scenario) -> None:
     """`pg_upgrade` also works within one version. The soak goes from 15 to 17."""
     trial = ReplicaTrial(scenario, "db", random.Random(1))

@@ -11,7 +11,7 @@ from real_nodes.under_watch import Cluster
 from quorate.lab import backends
 from quorate.lab.scenario import PROGRAM
 
-pytestmark = [pytest.mark.root, pytest.mark.soak]
+pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.needs("ocf", "redis")]
 
 
 def on(cluster: Cluster, node: int, *words: str) -> str:

@@ -20,7 +20,12 @@ from quorate.lab.plan import CLIENT_NETWORK
 from quorate.lab.scenario import WEB_SERVER
 from quorate.runtime.clock import boot_time_s
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.needs("haproxy", "bird", "frr", "curl", "psmisc"),
+]
 
 NODES = ("node1", "node2", "node3")
 BGP_PAGE = (Path(__file__).parents[2] / "docs/howto/bgp.md").read_text()

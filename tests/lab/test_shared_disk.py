@@ -20,7 +20,7 @@ from quorate.lab.probes.nfs_prober import LINE
 from quorate.lab.probes.probing import probing
 from quorate.lab.shared_disks import SharedDisks, path
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.needs("nfs")]
 
 LIMIT_S = 60.0
 DISK, POINT = "data", "/run/data"

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from kit_cases import BY_TYPE, options_of, prepare
 from real_nodes.made_labs import namespaced, shown
 from real_nodes.process_watch import can_run
@@ -20,7 +21,7 @@ from quorate.lab.scenario import GROUP, PROGRAM, group_processes
 from quorate.node.etcd.member_health import election_ms_of
 from quorate.runtime.clock import boot_time_s
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("procps")]
 NODES = ("node1", "node2", "node3")
 
 
@@ -124,6 +125,7 @@ def left_s(cluster: Cluster) -> list[float]:
     return [cluster.lease(node).lease_until_s - boot_time_s() for node in NODES]
 
 
+@variant
 @pytest.mark.parametrize(("lease_s", "still_s"), [(7, 3), pytest.param(35, 30, marks=pytest.mark.soak)])
 @pytest.mark.timeout(300)
 def test_node_that_stands_still_within_a_longer_lease_keeps_its_group(
@@ -178,6 +180,7 @@ def test_routes_leave_a_dead_network_long_before_the_suspicion_time_of_a_long_le
 
 
 @pytest.mark.soak
+@pytest.mark.needs("podman", "redis")
 @pytest.mark.parametrize(("name", "program"), [("container", b"/bin/sleep\x009999"), ("redis", b"redis-server")])
 def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_path: Path) -> None:
     """These types need prepared machines. A new lab ends the shared cluster, so this test is the last one."""

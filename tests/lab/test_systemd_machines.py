@@ -10,13 +10,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from real_nodes.made_labs import node_states, quorate, quorate_output, shown, voters_up, with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("systemd", "procps")]
 
 LIMIT_S = 60.0
 UNIT = (
@@ -171,6 +172,7 @@ def test_unit_can_be_started_by_everybody_after_its_resource_was_deleted(lab: La
     assert active(lab) == [True, False]
 
 
+@variant
 def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(lab: Lab) -> None:
     output(lab, "sh", "-c", "touch /etc/kept && sync /etc")
     former = incarnations_up(lab)
@@ -183,6 +185,7 @@ def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(l
     until("both nodes are up again", lambda: len(now := incarnations_up(lab)) == 2 and now != former, LIMIT_S)
 
 
+@variant
 def test_restarted_node_is_up_when_the_command_ends(lab: Lab) -> None:
     # Without the vote of node1, which has just started, the cluster could not go on while node2 restarts.
     until("both nodes vote", lambda: len(voters_up(lab)) == 2, LIMIT_S)

@@ -8,8 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from in_soak import first
-from real_nodes.host_under_test import require_root
+from in_soak import first, variant
 
 from quorate.lab.plan import FOLDER_ENVIRONMENT
 from quorate.runtime.own_programs import python_module
@@ -44,7 +43,6 @@ class Faulty(ResourceType):
 
 def check(folder: Path, file: Path, *options: str) -> dict[str, tuple[str, str]]:
     """Run `quorate type check --lab`. Return fault and remedy of each broken rule, without mere advice."""
-    require_root()
     command = [*python_module("quorate"), "type", "check", str(file), "--lab", "--json", *options]
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(FOLDER_ENVIRONMENT, str(folder / "lab"))
@@ -57,6 +55,7 @@ def check(folder: Path, file: Path, *options: str) -> dict[str, tuple[str, str]]
     return broken
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.parametrize("name", first(1, ["redis_cache", "static_site", "route"]))
 def test_example_of_the_documentation_passes_all_checks_on_a_machine(name: str, tmp_path: Path) -> None:
     file, secret = DOCS / f"examples/{name}.py", tmp_path / "password"
@@ -74,6 +73,7 @@ def test_example_of_the_documentation_passes_all_checks_on_a_machine(name: str, 
     assert check(tmp_path, file, *options[name]) == {}
 
 
+@variant
 def test_check_finds_a_mount_that_the_manifest_hides(tmp_path: Path) -> None:
     file = tmp_path / "faulty.py"
     file.write_text(FAULTY)

@@ -20,7 +20,13 @@ from quorate.lab.plan import CLIENT
 from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.replicas import ADDRESS
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(400)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(400),
+    pytest.mark.needs("systemd", "postgresql", "redis", "podman", "libvirt", "qemu", "procps"),
+]
 
 LIMIT_S = 45.0
 """Shorter than the minute after which PostgreSQL exits by itself if its lock file is missing."""

@@ -15,7 +15,12 @@ from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_POINT
 from quorate.resources.virtual_machine import MARK
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.needs("systemd", "libvirt", "qemu", "procps"),
+]
 
 LIMIT_S = 60.0
 SERIAL = "/run/serial"

@@ -14,6 +14,7 @@ LONGEST = 32_768
 CPU_LIMIT_S = 0.4
 
 
+@pytest.mark.slow
 @pytest.mark.no_cover
 @pytest.mark.parametrize("form", PropertyForm)
 def test_every_form_checks_hostile_values_quickly(form: PropertyForm) -> None:

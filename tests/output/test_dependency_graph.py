@@ -7,6 +7,8 @@ import json
 import subprocess
 from typing import Any, get_args
 
+import pytest
+
 from quorate.model.resources.workload import ShownResourceState
 from quorate.model.shown_text import readable
 from quorate.output.dependency_graph import dependency_graph
@@ -49,6 +51,7 @@ SHOP = (
 )
 
 
+@pytest.mark.needs("graphviz")
 def test_graph_distinguishes_and_or_and_start_order_and_its_lines_go_down() -> None:
     picture = drawn(*SHOP)
     name, height = names(picture), [float(box["pos"].split(",")[1]) for box in picture["objects"]]
@@ -64,6 +67,7 @@ def test_graph_distinguishes_and_or_and_start_order_and_its_lines_go_down() -> N
     assert all(height[line["tail"]] > height[line["head"]] for line in picture["edges"])
 
 
+@pytest.mark.needs("graphviz")
 def test_graph_of_one_resource_has_only_connected_resources_and_emphasises_it() -> None:
     picture = drawn(*SHOP, about="address4")
     assert set(names(picture)) == {"site", "server", "address4", "address6", "mailer", "and", "or"}
@@ -71,16 +75,19 @@ def test_graph_of_one_resource_has_only_connected_resources_and_emphasises_it() 
     assert words(picture) == ["dependencies of address4 in group shop"]
 
 
+@pytest.mark.needs("graphviz")
 def test_graph_of_a_group_without_resources_says_so() -> None:
     assert words(drawn()) == ["group shop has no resources"]
 
 
+@pytest.mark.needs("graphviz")
 def test_graph_shows_every_state_of_a_resource_as_words() -> None:
     states = get_args(ShownResourceState)
     picture = drawn(*(one(state, state=state) for state in states))
     assert [words(box) for box in picture["objects"]] == [[state, readable(state)] for state in states]
 
 
+@pytest.mark.needs("graphviz")
 def test_graph_shows_names_unchanged_even_if_they_mean_something_in_dot() -> None:
     odd = ("node", "a b", 'a" -> "b', "ends with \\", r"\N", r"top\nand", "<b>&lt;</b>", "ü" * 60)
     picture = drawn(*map(one, odd), one("two\nlines"), one("top", *((name,) for name in odd)), group='a"\\G')

@@ -14,7 +14,13 @@ from real_nodes.ssh_servers import allow_logins
 
 from quorate.lab.cluster import Lab
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(900),
+    pytest.mark.needs("systemd", "ansible", "ssh", "procps"),
+]
 
 CONFIGURATION = """
 groups:

@@ -7,13 +7,19 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from real_nodes.built_packages import build_package, execute, install
 from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.timeout(300),
+    pytest.mark.needs("systemd", "man", "procps"),
+]
 
 FORMER, NEWER = "0.1", "0.2"
 LIMIT_S = 60.0
@@ -22,17 +28,12 @@ A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/b
 
 
 @pytest.fixture(scope="module")
-def packages(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
-    """Two packages by their versions."""
-    folder = tmp_path_factory.mktemp("packages")
-    return {version: build_package(folder, version, "--local") for version in (FORMER, NEWER)}
-
-
-@pytest.fixture(scope="module")
-def lab(packages: dict[str, Path]) -> Iterator[Lab]:
+def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """One node that runs the former version, and has a group that is online."""
+    package = build_package(tmp_path_factory.mktemp("packages"), FORMER, "--local")
     with with_systemd("package", 1) as made:
-        install(made, 1, packages[FORMER])
+        execute(made, 1, "rm -f /var/lib/man-db/auto-update")  # the index of all manuals takes seconds
+        install(made, 1, package)
         made.recipe(lambda _: None).bring_up()
         execute(made, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
         execute(made, 1, "quorate group start app --wait")
@@ -81,10 +82,11 @@ def test_node_stops_before_the_services_that_its_disks_need(lab: Lab) -> None:
     until("the program runs", lambda: execute(lab, 1, f"{SLEEPER} || true") != "", LIMIT_S)
 
 
-def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: Lab, packages: dict[str, Path]) -> None:
+@variant
+def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: Lab, tmp_path: Path) -> None:
     before = processes(lab)
     assert set(before.values()) == {FORMER}
-    install(lab, 1, packages[NEWER])
+    install(lab, 1, build_package(tmp_path, NEWER, "--local"))
     assert processes(lab) == before
     lab.kill(1, ["service"])
     lab.kill(1, ["host"])
@@ -117,6 +119,7 @@ def status(lab: Lab) -> str:
     return execute(lab, 1, "quorate status")
 
 
+@variant
 def test_package_of_a_node_is_not_removed_until_the_node_has_left_its_cluster(lab: Lab) -> None:
     assert "quorate node evict" in execute(lab, 1, "dpkg --purge quorate", status=1)
     assert len(processes(lab)) > 2

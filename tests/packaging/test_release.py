@@ -12,7 +12,12 @@ from real_nodes.built_packages import ROOT, output_of
 
 from quorate.model.versions import VERSION
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1500)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.soak,
+    pytest.mark.timeout(1500),
+    pytest.mark.needs("release", "package-lint", "git"),
+]
 
 TRIAL = """
 import importlib, pkgutil, ssl, sys, zoneinfo, quorate

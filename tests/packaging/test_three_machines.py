@@ -21,7 +21,13 @@ from quorate.lab.cluster import Lab
 from quorate.lab.systemd_machine import SYSTEM_ENVIRONMENT
 from quorate.model.versions import VERSION
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(1500)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(1500),
+    pytest.mark.needs("systemd", "mmdebstrap", "ssh", "nginx", "curl", "procps"),
+]
 
 LIMIT_S = 120.0
 

@@ -19,7 +19,13 @@ from quorate.lab.plan import SHARED_POINT
 from quorate.lab.type_check.replicas import ADDRESS
 from quorate.node.etcd.release_check import version_of
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(900),
+    pytest.mark.needs("systemd", "git", "postgresql", "pgbackrest", "redis", "procps"),
+]
 
 FORMER_COMMIT = "8c715fb4f5333702dd525db3ca9f42c1caa239b6"
 """The previous release. Its package gets the Python and the etcd of the distribution."""

@@ -141,6 +141,7 @@ def cloud() -> Iterator[Served]:
     thread.join()
 
 
+@pytest.mark.needs("cloud")
 async def test_hcloud_moves_a_floating_ip_and_its_errors_are_passed_on(cloud: Served) -> None:
     first, second = [await cloud.provider(machine, provider="hetzner", token=TOKEN) for machine in (1, 2)]
     assert await first.elsewhere() == "no server"
@@ -157,6 +158,7 @@ async def test_hcloud_moves_a_floating_ip_and_its_errors_are_passed_on(cloud: Se
     assert await in_network.elsewhere() == "no server"
 
 
+@pytest.mark.needs("cloud")
 @pytest.mark.slow
 async def test_aws_takes_a_private_address_from_another_machine(cloud: Served) -> None:
     cloud.owner = "2"
@@ -166,6 +168,7 @@ async def test_aws_takes_a_private_address_from_another_machine(cloud: Served) -
     assert (await provider.elsewhere(), cloud.owner) == ("", "1")
 
 
+@pytest.mark.needs("cloud")
 @pytest.mark.slow
 async def test_aws_route_names_the_source_check_as_an_obstacle(cloud: Served) -> None:
     provider = await cloud.provider(1, provider="aws-route", route_tables=["rtb-1"])

@@ -11,13 +11,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, require_root
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 from real_nodes.real_processes import wait_until
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, State
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("podman")]
 
 BOX = f"box-{os.getpid()}"
 IMAGE = "localhost/box:1"
@@ -39,7 +39,6 @@ Killed containers leave folders in /run/crun, which must not be those of this ma
 @pytest.fixture(scope="module")
 def archive() -> Iterator[Path]:
     """An archive with the image."""
-    require_root()
     with short_folder() as folder:
         yield make_archive(folder)
 
@@ -115,6 +114,7 @@ def logged(service: ServiceEnd, text: str) -> None:
 WAITS = 'trap "echo stopped; exit" TERM; echo $NAME in $QUORATE_RESOURCE; while true; do sleep 0.05; done'
 
 
+@pytest.mark.shows("container")
 def test_container_runs_from_an_archive_and_is_asked_to_stop(host: HostUnderTest, archive: Path, folder: Path) -> None:
     service = host.connect()
     script = f"echo $NAME > /data/name; {WAITS}"

@@ -20,7 +20,6 @@ from real_nodes.host_under_test import (
     open_misbehaving,
     processes_with,
     refusal,
-    require_root,
 )
 from real_nodes.real_processes import wait_until
 
@@ -47,7 +46,6 @@ TIMES = {"looks_alive_poll_interval_ms": 20, "is_alive_poll_interval_ms": 50}
 @pytest.fixture(scope="module")
 def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServiceEnd]:
     """A resource host with a resource that has no fault. In the end, the host must stop in spite of all faults."""
-    require_root()
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PYTHONPATH", str(HELPERS), prepend=":")
         with HostUnderTest(tmp_path_factory.mktemp("host")) as host:
@@ -114,7 +112,6 @@ def test_result_of_an_operation_that_cannot_be_sent_is_a_problem(service: Servic
 @contextlib.contextmanager
 def own_host(folder: Path) -> Iterator[HostUnderTest]:
     """Run a resource host that runs only one resource."""
-    require_root()
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PYTHONPATH", str(HELPERS), prepend=":")
         with HostUnderTest(folder, name="own-r") as host:

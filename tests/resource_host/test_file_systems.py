@@ -15,7 +15,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, require_root
+from in_soak import variant
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
 from quorate.adapters import file_systems
 from quorate.adapters.hidden_holders import suspects
@@ -29,7 +30,7 @@ from quorate.node.sentinel.processes import Children
 from quorate.wire.holdings import FileSystemHolding
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState, State, Terminate
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("xfs")]
 
 SIZE_BYTES = 320 << 20
 """XFS refuses smaller devices."""
@@ -54,7 +55,6 @@ for number in itertools.count():
 @pytest.fixture(params=KINDS)
 def disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str, str]]:
     """A loop device with a file system: its path and kind."""
-    require_root()
     kind, image = request.param, tmp_path / "image"
     with image.open("wb") as file:
         file.truncate(SIZE_BYTES)
@@ -103,6 +103,7 @@ def sectors_written(device: str) -> int:
     return int(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat").read_text().split()[6])
 
 
+@pytest.mark.shows("file_system")
 def test_disk_is_released_with_all_data_although_a_foreign_program_writes_to_it(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
 ) -> None:
@@ -288,6 +289,7 @@ def test_disk_is_found_by_its_uuid_or_label_unless_a_copy_has_the_same_name(
     assert f"several disks have this name: {', '.join(sorted((disk[0], copy)))}" in refusal
 
 
+@variant
 def test_missing_disk_cannot_come_online_on_this_node(service: ServiceEnd, tmp_path: Path) -> None:
     service.send(opened(("/dev/missing", "ext4"), tmp_path / "data"), Online("r", 1))
     assert "/dev/missing" in service.state(ReportedState.CANNOT_HERE).detail
@@ -310,6 +312,7 @@ def test_disk_whose_name_is_missing_for_a_moment_is_waited_for_and_does_not_fail
     assert file_systems.is_released(disk[0])
 
 
+@variant
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
 def test_disk_without_reservations_is_refused_only_if_they_are_required(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
@@ -467,6 +470,7 @@ def hiding(how: str, file: Path, user: int) -> tuple[str, ...]:
     return sys.executable, "-c", f"{before}; {how}; os.close(file); os.setuid({user}); print(flush=True); input()"
 
 
+@variant
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
 def test_user_who_hides_open_files_does_not_keep_the_disk(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
@@ -485,6 +489,7 @@ def test_user_who_hides_open_files_does_not_keep_the_disk(
         assert (innocent.poll(), daemon.poll()) == (None, None)
 
 
+@variant
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
 def test_process_of_root_that_hides_a_file_in_a_socket_is_named_and_the_disk_stays(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
@@ -501,6 +506,7 @@ def test_process_of_root_that_hides_a_file_in_a_socket_is_named_and_the_disk_sta
     assert file_systems.is_released(disk[0])
 
 
+@variant
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
 def test_file_system_fails_if_its_writes_hang_and_stops_only_when_they_have_ended(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from in_memory.quiet_host import QuietHost
 from own_user import OWN_USER
-from real_nodes.host_under_test import HostUnderTest, bring_online, processes_with, require_root
+from real_nodes.host_under_test import HostUnderTest, bring_online, processes_with
 
 from quorate.adapters.process.proc import stat_fields
 from quorate.model.resources.properties import PropertyValue
@@ -83,7 +83,6 @@ esac
 
 @pytest.fixture
 def host(tmp_path: Path) -> Iterator[HostUnderTest]:
-    require_root()
     with HostUnderTest(tmp_path) as running:
         yield running
 
@@ -96,6 +95,7 @@ def service_of(folder: Path, **settings: PropertyValue) -> Open:
     return Open("r", "generic_script", "a service", properties | settings)
 
 
+@pytest.mark.shows("generic_script")
 @pytest.mark.root
 def test_daemon_of_a_script_runs_until_the_resource_is_taken_offline(host: HostUnderTest, tmp_path: Path) -> None:
     service = host.connect()

@@ -6,6 +6,7 @@ import asyncio
 import time
 from pathlib import Path
 
+import pytest
 from real_nodes.host_under_test import SentinelEnd
 
 from quorate.resource_host.facilities.holdings import ANSWER_LIMIT_S, HoldingsClient
@@ -25,6 +26,7 @@ async def test_answer_of_the_sentinel_counts_if_the_host_could_not_read_it_in_ti
     client.close()
 
 
+@pytest.mark.slow
 async def test_first_requests_succeed_if_hundreds_of_resources_keep_the_host_busy(tmp_path: Path) -> None:
     sentinel = SentinelEnd(tmp_path / "holdings.sock")
     client = HoldingsClient("shared", tmp_path / "holdings.sock")

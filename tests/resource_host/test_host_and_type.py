@@ -15,7 +15,6 @@ from real_nodes.host_under_test import (
     open_misbehaving,
     open_program,
     processes_with,
-    require_root,
 )
 
 from quorate.wire.host_channel import (
@@ -33,7 +32,6 @@ from quorate.wire.host_channel import (
 
 @pytest.fixture
 def host(tmp_path: Path) -> Iterator[HostUnderTest]:
-    require_root()
     with HostUnderTest(tmp_path) as running:
         yield running
 

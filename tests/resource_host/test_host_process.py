@@ -19,7 +19,6 @@ from real_nodes.host_under_test import (
     open_misbehaving,
     open_program,
     processes_with,
-    require_root,
     wait_for,
     wait_until_ended,
 )
@@ -58,7 +57,6 @@ DAEMONISES = "sh -c 'setsid sh -c \"sleep 86401 & sleep 86402 &\" & sleep 86403'
 
 @pytest.fixture
 def host(tmp_path: Path) -> Iterator[HostUnderTest]:
-    require_root()
     with HostUnderTest(tmp_path) as running:
         yield running
 
@@ -78,7 +76,6 @@ def test_program_gets_the_token_of_its_start_and_stops_on_request(host: HostUnde
 
 @pytest.mark.root
 def test_all_processes_of_a_program_end_if_its_host_is_killed(tmp_path: Path) -> None:
-    require_root()
     with HostUnderTest(tmp_path) as host:
         mark = f"MARK={tmp_path.name}-{os.getpid()}"
         service = host.connect()
@@ -95,7 +92,6 @@ def test_all_processes_of_a_program_end_if_its_host_is_killed(tmp_path: Path) ->
 
 @pytest.mark.root
 def test_program_ends_if_its_host_and_the_launcher_helper_are_killed_together(tmp_path: Path) -> None:
-    require_root()
     with HostUnderTest(tmp_path) as host:
         mark = f"MARK={tmp_path.name}-{os.getpid()}"
         bring_online(
@@ -118,7 +114,6 @@ def test_program_ends_if_its_host_and_the_launcher_helper_are_killed_together(tm
 @pytest.mark.root
 @pytest.mark.parametrize("host_too", [False, True])
 def test_program_ends_if_the_sentinel_of_its_host_is_killed(tmp_path: Path, *, host_too: bool) -> None:
-    require_root()
     with HostUnderTest(tmp_path, prefix=(*BELOW_A_SENTINEL, str(tmp_path))) as sentinel:
         service = sentinel.connect()
         bring_online(service, open_program(DAEMONISES))
@@ -207,7 +202,6 @@ def test_command_with_an_old_token_is_refused_on_every_connection(host: HostUnde
 
 @pytest.mark.root
 def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_path: Path) -> None:
-    require_root()
     page = LeaseWriter(tmp_path / "lease")
     page.write(1, boot_time_s() + 600)
     with HostUnderTest(tmp_path, "--lease", str(tmp_path / "lease")) as host:
@@ -231,7 +225,6 @@ def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_p
 
 @pytest.mark.root
 def test_host_exits_with_all_programs_if_a_resource_does_not_stop_after_the_lease(tmp_path: Path) -> None:
-    require_root()
     page = LeaseWriter(tmp_path / "lease")
     page.write(1, boot_time_s() + 600)
     arguments = ("--lease", str(tmp_path / "lease"))
@@ -358,7 +351,6 @@ def test_all_programs_end_if_a_resource_type_crashes_the_host(host: HostUnderTes
 
 @pytest.mark.root
 def test_program_starts_only_if_the_sentinel_accepts_its_process(tmp_path: Path) -> None:
-    require_root()
     sentinel = SentinelEnd(tmp_path / "holdings.sock")
     with HostUnderTest(tmp_path, "--holdings", str(tmp_path / "holdings.sock")) as host:
         service = host.connect()
@@ -376,7 +368,6 @@ def test_program_starts_only_if_the_sentinel_accepts_its_process(tmp_path: Path)
 
 @pytest.mark.root
 def test_program_does_not_start_if_the_sentinel_does_not_answer(tmp_path: Path) -> None:
-    require_root()
     with HostUnderTest(tmp_path, "--holdings", str(tmp_path / "nobody.sock")) as host:
         service = host.connect()
         service.send(open_program("sleep 86400"), Online("r", 1))
@@ -464,7 +455,6 @@ def test_resource_that_did_not_stop_is_killed_when_that_becomes_allowed(host: Ho
 
 @pytest.mark.root
 def test_program_gets_its_secrets_and_does_not_start_if_they_cannot_be_decrypted(tmp_path: Path) -> None:
-    require_root()
     keys = tmp_path / "secrets.key"
     keys.write_bytes(new_key())
     pin = read_keyring_file(keys).seal(["PIN=hush"], resource_binding("r", "secret_environment"), "1")

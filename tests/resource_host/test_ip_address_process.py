@@ -20,6 +20,7 @@ __all__ = ["cable"]
 QUICK: dict[str, PropertyValue] = {"probe_limit_ms": 60, "interface_wait_ms": 300}
 
 
+@pytest.mark.shows("ip_address")
 @pytest.mark.root
 @pytest.mark.conformance("RT-03", "RT-05")
 def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(

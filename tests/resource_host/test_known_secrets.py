@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 from in_memory.quiet_host import QuietHost
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, require_root
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
 from quorate.adapters.process.output import Output
 from quorate.adapters.sealing import new_key, read_keyring_text
@@ -47,7 +47,6 @@ def lines_until(service: ServiceEnd, last: str) -> list[str]:
 
 @pytest.fixture
 def host(tmp_path: Path) -> Iterator[HostUnderTest]:
-    require_root()
     (tmp_path / "keys").write_bytes(KEY)
     with HostUnderTest(tmp_path, "--secret-keys", str(tmp_path / "keys")) as running:
         yield running
@@ -146,7 +145,6 @@ def test_agent_gets_a_parameter_that_was_made_secret_and_cannot_show_it(host: Ho
 
 @pytest.mark.root
 def test_secret_in_an_exception_of_a_type_reaches_no_log(tmp_path: Path) -> None:
-    require_root()
     (tmp_path / "keys").write_bytes(KEY)
     (tmp_path / "careless").mkdir()
     (tmp_path / "careless/careless_type.py").write_text(CARELESS)
@@ -190,7 +188,6 @@ exit 32
 @pytest.mark.root
 @pytest.mark.parametrize("owner", [0, 65_534], ids=["folder_of_root", "folder_of_a_user"])
 def test_password_of_a_cifs_mount_is_passed_in_a_file_and_not_as_argument(tmp_path: Path, owner: int) -> None:
-    require_root()
     (tmp_path / "keys").write_bytes(KEY)
     (tmp_path / "mount").write_text(MOUNT)
     (tmp_path / "mount").chmod(0o755)

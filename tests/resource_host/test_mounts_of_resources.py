@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import BELOW_A_SENTINEL, HostUnderTest, bring_online, require_root
+from real_nodes.host_under_test import BELOW_A_SENTINEL, HostUnderTest, bring_online
 
 from quorate.wire.host_channel import Offline, Open, ReportedState
 
@@ -39,7 +39,6 @@ def running(*words: str) -> Iterator[int]:
 def test_other_units_see_mounts_of_a_resource_unless_the_node_has_own_mounts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, unit: tuple[str, ...], *, seen: bool
 ) -> None:
-    require_root()
     place = tmp_path / "disk"
     place.mkdir()
     monkeypatch.setenv("QUORATE_TEST_MOUNT_POINT", str(place))

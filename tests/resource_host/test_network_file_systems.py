@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, require_root
+from in_soak import variant
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 
 from quorate.files.mounts import is_mounted_anywhere
 from quorate.model.resources.properties import PropertyValue
@@ -21,7 +22,7 @@ from quorate.node.sentinel.processes import Children
 from quorate.wire.holdings import NetworkFileSystemHolding
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("sshfs")]
 
 USER = "import os, sys, time; file = open(sys.argv[1] + '/used', 'w'); print('uses', flush=True); time.sleep(600)"
 
@@ -47,7 +48,6 @@ class Server:
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[Server]:
-    require_root()
     server = Server(tmp_path)
     try:
         yield server
@@ -86,6 +86,7 @@ def test_network_file_system_is_released_when_no_process_sees_it_any_more(
     assert not is_mounted_anywhere(server.source)
 
 
+@variant
 def test_resource_fails_if_the_server_does_not_answer_and_ends_without_the_server(
     service: ServiceEnd, server: Server, tmp_path: Path
 ) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, require_root
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 from real_nodes.under_watch import until
 
 from quorate.adapters.sealing import new_key, read_keyring_file
@@ -175,7 +175,6 @@ def addresses(port: int, name: str = "www") -> list[str]:
 
 @pytest.fixture
 def service(tmp_path: Path) -> Iterator[ServiceEnd]:
-    require_root()
     (tmp_path / "secrets").write_bytes(new_key())
     with HostUnderTest(tmp_path, "--secret-keys", str(tmp_path / "secrets")) as host:
         yield host.connect()
@@ -194,6 +193,8 @@ def embedded_failure(service: ServiceEnd) -> str:
     return report.detail
 
 
+@pytest.mark.shows("network_name")
+@pytest.mark.needs("bind")
 @pytest.mark.root
 def test_dns_record_follows_the_address_and_name_of_its_resource_until_the_resource_is_deleted(
     service: ServiceEnd, tmp_path: Path
@@ -215,6 +216,7 @@ def test_dns_record_follows_the_address_and_name_of_its_resource_until_the_resou
         assert addresses(port, "ns") == ["127.0.0.1"]
 
 
+@pytest.mark.needs("bind")
 @pytest.mark.root
 @pytest.mark.parametrize(
     ("key", "name", "reason"), [(OTHER_KEY, NAME, "BADSIG"), (KEY, "alias.example.test", "YXRRSET")]
@@ -229,6 +231,7 @@ def test_refusal_of_the_dns_server_is_reported_and_the_resource_stays_online(
         assert addresses(port) == ["192.0.2.99"]
 
 
+@pytest.mark.needs("bind")
 @pytest.mark.root
 def test_missing_dns_server_is_reported_until_it_answers_and_does_not_delay_a_stop(
     service: ServiceEnd, tmp_path: Path

@@ -100,6 +100,7 @@ async def test_missing_systemd_unit_is_found() -> None:
     assert await results("systemd:no-such-unit") == {"unit_exists": (False, "")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "answer"),
     [
@@ -121,6 +122,7 @@ async def test_own_type_can_fail_but_cannot_change_the_node(
     assert found is None or (answer or "") in found.unusable
 
 
+@pytest.mark.slow
 async def test_type_that_does_not_answer_in_time_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
     types_folder().mkdir(parents=True)

@@ -17,7 +17,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, bring_online, require_root
+from in_soak import variant
+from real_nodes.host_under_test import HostUnderTest, bring_online
 from real_nodes.under_watch import until
 
 from quorate.adapters.process.proc import stat_fields
@@ -163,7 +164,6 @@ def test_unknown_agent_is_refused_if_it_talks_to_its_other_copies() -> None:
 @pytest.fixture
 def host(tmp_path: Path) -> Iterator[HostUnderTest]:
     """A resource host on a machine with the shared mounts of systemd. Only there, a sandbox has its own /proc."""
-    require_root()
     with HostUnderTest(tmp_path, prefix=("unshare", "--mount", "--propagation", "shared")) as running:
         yield running
 
@@ -243,6 +243,8 @@ SERVICES = {
 }
 
 
+@pytest.mark.shows("ocf:")
+@pytest.mark.needs("ocf", "nginx", "postgresql")
 @pytest.mark.root
 @pytest.mark.parametrize("name", SERVICES)
 def test_service_of_an_agent_answers_until_it_is_taken_offline(host: HostUnderTest, data: Path, name: str) -> None:
@@ -280,10 +282,11 @@ exec "$@"
 version of PostgreSQL."""
 
 
+@pytest.mark.needs("ocf", "nginx", "postgresql")
+@variant
 @pytest.mark.root
 def test_postgresql_of_debian_runs_with_the_command_of_the_how_to(tmp_path: Path) -> None:
     """The page had left out the settings, which Debian keeps in another folder."""
-    require_root()
     (command,) = re.findall(r"sudo (quorate resource create db (?:.*\\\n)*.*)", PAGE.read_text())
     (installed,) = Path("/usr/lib/postgresql").iterdir()
     words = shlex.split(command.replace("/15/", f"/{installed.name}/"))
@@ -298,6 +301,7 @@ def test_postgresql_of_debian_runs_with_the_command_of_the_how_to(tmp_path: Path
         service.state(ReportedState.OFFLINE, wait_s=SLOW_S)
 
 
+@pytest.mark.needs("ocf", "nginx", "postgresql")
 @pytest.mark.root
 def test_agent_without_a_process_is_checked_by_its_monitor_action(host: HostUnderTest, data: Path) -> None:
     service, state = host.connect(), data / "state"
@@ -314,9 +318,9 @@ def test_agent_without_a_process_is_checked_by_its_monitor_action(host: HostUnde
     assert not state.exists()
 
 
+@pytest.mark.needs("ocf", "nginx", "postgresql")
 @pytest.mark.root
 def test_agent_undoes_its_changes_of_the_node_also_if_its_resource_is_ended_by_force(tmp_path: Path) -> None:
-    require_root()
     own_network = ("unshare", "--net", "sh", "-c", 'ip link set lo up; exec "$@"', "sh")
     route = "198.51.100.0/24"
 
@@ -334,6 +338,7 @@ def test_agent_undoes_its_changes_of_the_node_also_if_its_resource_is_ended_by_f
         assert routes(host) == ""
 
 
+@pytest.mark.needs("ocf", "nginx", "postgresql")
 @pytest.mark.root
 def test_agent_says_why_no_node_can_run_its_service(host: HostUnderTest, data: Path) -> None:
     service = host.connect()
@@ -342,6 +347,7 @@ def test_agent_says_why_no_node_can_run_its_service(host: HostUnderTest, data: P
     assert state.detail.endswith(f"called with start: Cannot parse config file [{data}/missing.conf]")
 
 
+@pytest.mark.needs("ocf", "nginx", "postgresql")
 @pytest.mark.root
 def test_time_limit_of_an_agent_is_a_property_that_its_failure_names(host: HostUnderTest) -> None:
     service, values = host.connect(), {"startdelay": "3600", "mondelay": "0", "stopdelay": "0"}
@@ -354,9 +360,9 @@ def test_time_limit_of_an_agent_is_a_property_that_its_failure_names(host: HostU
     service.state(ReportedState.OFFLINE)
 
 
+@pytest.mark.needs("ocf", "nginx", "postgresql")
 @pytest.mark.root
 def test_host_stops_a_deleted_resource_that_an_earlier_boot_has_left(tmp_path: Path) -> None:
-    require_root()
     link, notes = tmp_path / "link", ("--start-notes", str(tmp_path / "notes"))
     spec = Open("r", "ocf:heartbeat:symlink", "link", {"link": str(link), "target": "/etc/hostname"})
     for folder in ("first boot", "second boot"):

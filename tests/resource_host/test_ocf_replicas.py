@@ -111,6 +111,8 @@ async def nodes(tmp_path: Path) -> AsyncIterator[Nodes]:
                 await replica.terminate()
 
 
+@pytest.mark.shows("ocf-replicated:")
+@pytest.mark.needs("ocf")
 @pytest.mark.root
 async def test_replica_that_has_followed_longest_becomes_primary_although_scores_are_equal(nodes: Nodes) -> None:
     first, second = nodes.replicas[1], nodes.replicas[2]

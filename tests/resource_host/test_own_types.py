@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, require_root
+from real_nodes.host_under_test import HostUnderTest
 from real_nodes.under_watch import until
 
 from quorate.control.queries.resource_types import show_type
@@ -155,7 +155,6 @@ def test_code_that_never_returns_is_ended_with_all_its_processes(folder: Path) -
 
 @pytest.mark.root
 def test_code_that_others_can_change_is_refused(folder: Path) -> None:
-    require_root()
     path = folder / "static_site.py"
     path.write_text(example())
     path.chmod(0o666)
@@ -187,7 +186,6 @@ def test_type_is_loaded_once_and_again_at_the_next_start_after_its_file_has_chan
     folder: Path, tmp_path: Path
 ) -> None:
     """The cluster service and the resource host run on."""
-    require_root()
     path, trace = folder / "own.py", tmp_path / "trace"
     with HostUnderTest(tmp_path, name="own-1") as host:
         service = host.connect()
@@ -220,7 +218,6 @@ SLOW_CLOSE = """
 @pytest.mark.root
 def test_host_that_is_stopped_lets_a_type_finish_closing(folder: Path, tmp_path: Path) -> None:
     """The service stops the host of a deleted resource right after it has told it to close the resource."""
-    require_root()
     trace = tmp_path / "trace"
     (folder / "own.py").write_text((OWN + SLOW_CLOSE).replace("TRACE", str(trace)))
     with HostUnderTest(tmp_path, name="own-1") as host:

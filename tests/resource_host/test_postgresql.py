@@ -14,6 +14,7 @@ from pathlib import Path
 from socket import create_server
 
 import pytest
+from in_soak import variant
 from own_user import OWN_USER
 from promises import check_nothing_lost
 from real_nodes.postgresql_replicas import (
@@ -95,6 +96,7 @@ def test_entry_of_a_list_can_contain_a_comma() -> None:
     assert given == {"settings": ["work_mem=8MB", "search_path=a,public"]}
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_lasting_connection_is_renewed_when_it_is_lost_or_silent(replicas: Replicas) -> None:
     await replicas[1].create()
@@ -117,6 +119,8 @@ async def test_lasting_connection_is_renewed_when_it_is_lost_or_silent(replicas:
     assert await session() not in {first, second}
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_only_a_server_whose_main_process_hangs_is_not_alive(replicas: Replicas) -> None:
     first = replicas[1]
@@ -145,6 +149,8 @@ async def test_only_a_server_whose_main_process_hangs_is_not_alive(replicas: Rep
     await asyncio.gather(*busy)
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_lock_file_of_an_interrupted_start_does_not_prevent_the_next_one(replicas: Replicas) -> None:
     """A node lost power before its server had written the socket into the file. The server never started again."""
@@ -167,6 +173,7 @@ async def test_lock_file_of_an_interrupted_start_does_not_prevent_the_next_one(r
     await first._copies.end_standby()
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_old_lock_file_does_not_force_a_full_copy(replicas: Replicas) -> None:
     await replicas.start(2)
@@ -180,6 +187,7 @@ async def test_old_lock_file_does_not_force_a_full_copy(replicas: Replicas) -> N
     assert "full copy" not in lines_of(replicas[1])
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_foreign_server_without_a_socket_keeps_its_lock_file(replicas: Replicas) -> None:
     first, data = replicas[1], replicas.folder / "n1"
@@ -197,6 +205,7 @@ async def test_foreign_server_without_a_socket_keeps_its_lock_file(replicas: Rep
         await execute(*control, "stop")
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_standby_that_was_restarted_by_hand_keeps_its_lock_and_its_signal_file(replicas: Replicas) -> None:
     await replicas.start(2)
@@ -216,6 +225,7 @@ async def test_standby_that_was_restarted_by_hand_keeps_its_lock_and_its_signal_
         await execute(*control, "stop")
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_server_that_gets_only_one_of_its_addresses_is_not_online(replicas: Replicas) -> None:
     change(replicas[1], listen_addresses=["127.0.0.1", "127.0.0.2"])
@@ -244,6 +254,7 @@ while (request := server.accept()[0].recv(1000)) != b"end":
 """A program of root with a socket. It prints the signals and requests that it gets."""
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_user_of_the_database_cannot_lead_root_to_another_program(replicas: Replicas, tmp_path: Path) -> None:
     first, address = replicas[1], str(tmp_path / "other")
@@ -272,6 +283,7 @@ async def test_user_of_the_database_cannot_lead_root_to_another_program(replicas
     assert not first._server.running
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Replicas) -> None:
     first, second, third = (replicas[node] for node in (1, 2, 3))
@@ -390,6 +402,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     check_nothing_lost(await writers.lost(2))
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_rebuilt_standby_keeps_no_entries_of_its_own_in_the_present_generation(replicas: Replicas) -> None:
     """The recovery before pg_rewind writes entries, and pg_rewind sees no difference within one generation."""
@@ -404,6 +417,8 @@ async def test_rebuilt_standby_keeps_no_entries_of_its_own_in_the_present_genera
     await watch_until(second, 2, "SELECT * FROM after", "arrived")
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_standby_takes_changed_properties_and_notices_deleted_data(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
@@ -451,6 +466,8 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
         await second.is_alive()
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_no_acknowledged_row_is_lost_when_the_disk_of_the_primary_is_full(replicas: Replicas) -> None:
     own, user = replicas.folder / "n1", pwd.getpwnam("postgres")

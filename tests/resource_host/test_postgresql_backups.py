@@ -46,7 +46,7 @@ from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql", "pgbackrest")]
 
 
 @pytest.fixture

@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from real_nodes.postgresql_replicas import (
     LIMIT_S,
     PORT,
@@ -83,6 +84,7 @@ async def answer_of(program: asyncio.subprocess.Process, statement: str) -> str:
     return (await program.stdout.readline()).decode().strip()
 
 
+@pytest.mark.slow
 async def test_commits_wait_for_two_copies_and_never_have_fewer_than_required(replicas: Replicas) -> None:
     async def commit_that_waits(row: int) -> asyncio.Task[str]:
         commit = asyncio.create_task(ask(1, f"CREATE TABLE t{row} ()"))
@@ -132,6 +134,7 @@ WRONG_VALUES: tuple[tuple[dict[str, PropertyValue], str], ...] = (
 )
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_node_tries_values_before_they_are_stored(replicas: Replicas) -> None:
     first, without_data = replicas[1], replicas[2]
@@ -149,6 +152,7 @@ async def test_node_tries_values_before_they_are_stored(replicas: Replicas) -> N
     assert await first.is_alive()
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_server_that_does_not_start_with_new_settings_uses_its_former_ones(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
@@ -175,6 +179,7 @@ async def test_server_that_does_not_start_with_new_settings_uses_its_former_ones
     assert await first.is_alive()
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_changes_interrupt_no_client_and_wrong_ones_never_reach_a_failover(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
@@ -213,6 +218,7 @@ async def test_changes_interrupt_no_client_and_wrong_ones_never_reach_a_failover
     assert await ask(2, "SELECT pg_postmaster_start_time()") == started
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_new_minor_version_is_pending_until_the_restart(
     replicas: Replicas, monkeypatch: pytest.MonkeyPatch
@@ -244,6 +250,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     assert identity == f"{PORT}\n"
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_replica_follows_and_gets_a_copy_while_clients_use_all_connections(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
@@ -262,6 +269,8 @@ async def test_replica_follows_and_gets_a_copy_while_clients_use_all_connections
         await watch_until(second, 2, "TABLE later", "arrived")
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_replica_without_progress_says_why_and_the_primary_knows_its_lag(
     replicas: Replicas, monkeypatch: pytest.MonkeyPatch
@@ -306,6 +315,7 @@ def test_lag_is_the_age_of_the_oldest_change_that_a_replica_lacks() -> None:
     assert len(lags._samples) <= lag.MOST_SAMPLES
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_copies_use_the_folder_for_the_log_and_their_failures_spare_the_primary(
     replicas: Replicas, monkeypatch: pytest.MonkeyPatch
@@ -347,6 +357,8 @@ async def test_copies_use_the_folder_for_the_log_and_their_failures_spare_the_pr
     await watch_until(second, 2, "TABLE later", "arrived")
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_hanging_archive_command_does_not_make_a_stop_wait_for_its_limit(replicas: Replicas) -> None:
     first, began = replicas[1], replicas.folder / "n1/began"
@@ -360,6 +372,8 @@ async def test_hanging_archive_command_does_not_make_a_stop_wait_for_its_limit(r
     assert await first.position() is not None
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_hanging_disk_is_noticed_although_the_server_answers(replicas: Replicas, tmp_path: Path) -> None:
     first, second, disk, image = replicas[1], replicas[2], replicas.folder / "disk", tmp_path / "image"
@@ -388,6 +402,7 @@ async def test_hanging_disk_is_noticed_although_the_server_answers(replicas: Rep
         await execute("umount", "--lazy", str(disk))
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_slots_that_a_failover_loses_are_named_and_do_not_stay_behind(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from real_nodes.postgresql_replicas import (
     LIMIT_S,
     PORT,
@@ -37,6 +38,8 @@ async def replicas() -> AsyncIterator[Replicas]:
         yield opened
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_replica_that_has_missed_two_promotions_in_one_wal_file_gets_a_new_copy(replicas: Replicas) -> None:
     """With an archive, a promotion renames the last file of the former timeline, and no replica can get it any more."""
@@ -87,6 +90,8 @@ def test_replica_gives_up_only_after_a_long_time_in_which_the_primary_answers() 
     assert stall.is_hopeless("", 1001.0 + lag.GIVE_UP_S)
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_sealed_replica_that_cannot_reach_its_new_primary_is_stalled(
     replicas: Replicas, monkeypatch: pytest.MonkeyPatch
@@ -99,6 +104,8 @@ async def test_sealed_replica_that_cannot_reach_its_new_primary_is_stalled(
     assert f"cannot reach the primary on n3 (127.0.0.3, port {PORT})" in replicas[2].details().stall
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 @pytest.mark.parametrize(
     ("victim", "kind", "collects"),
@@ -132,6 +139,8 @@ async def test_killed_query_is_named_and_does_not_count_against_the_node(
     await replicas.promote(1, 1)
 
 
+@pytest.mark.needs("postgresql")
+@variant
 @pytest.mark.root
 async def test_copy_is_given_up_if_the_primary_has_removed_the_wal_that_makes_it_whole(replicas: Replicas) -> None:
     second = replicas[2]

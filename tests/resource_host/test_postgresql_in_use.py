@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from real_nodes.postgresql_replicas import (
     LIMIT_S,
     PORT,
@@ -33,7 +34,7 @@ from quorate.resources.redis import manifest as redis
 from quorate.sdk.replicated_type import Promotion, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql", "pgbackrest")]
 
 UNUSUAL_DEFAULTS = """DO $$ DECLARE one record; BEGIN
 FOR one IN SELECT name, CASE WHEN vartype = 'bool' THEN (NOT setting::bool)::text ELSE '1' END AS value FROM pg_settings
@@ -66,6 +67,7 @@ async def position_of(replica: Postgresql) -> ReplicaPosition:
     return position
 
 
+@variant
 async def test_failover_works_whatever_the_defaults_of_sessions_are(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     for replica in (first, second):
@@ -113,6 +115,7 @@ async def test_statement_that_the_server_cancels_is_repeated(replicas: Replicas)
         await session.ask_until_done("SELECT 1 / 0")
 
 
+@variant
 async def test_silent_replica_says_why_and_takes_corrected_properties(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     await replicas.start(2)
@@ -290,6 +293,7 @@ async def archive_everything(primary: Postgresql, node: int, folder: Path) -> No
             await asyncio.sleep(0.05)
 
 
+@variant
 async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replicas: Replicas) -> None:
     folder = replicas.folder / "backup"
     folder.mkdir()

@@ -12,6 +12,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from promises import check_nothing_lost
 from real_nodes.postgresql_attacks import ASK_FOR_PASSWORD, WELCOME, false_primary, false_standby, wire
 from real_nodes.postgresql_replicas import (
@@ -41,7 +42,7 @@ from quorate.resources.postgresql.tls import METHODS, Login, Proof, password_che
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import Promotion, Replica
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql")]
 
 NEW_KEY = bytes(range(32, 64))
 ROLE = "user=quorate_replication"
@@ -202,6 +203,7 @@ async def test_user_with_the_right_to_replicate_does_not_replace_a_replica(repli
     assert not (RUN_FOLDER / second.context.resource_id).exists(), "only the owner hears of a deletion"
 
 
+@variant
 async def test_replica_has_the_name_of_its_node_for_a_primary_from_before_release_3(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     await first.create()
@@ -219,6 +221,7 @@ async def test_replica_has_the_name_of_its_node_for_a_primary_from_before_releas
     await watch(replicas, 1, 2, follows)
 
 
+@variant
 async def test_clients_that_never_log_in_do_not_delay_a_stop(replicas: Replicas) -> None:
     limits = ("max_connections=5", "max_wal_senders=2", "max_worker_processes=0", "autovacuum_max_workers=1")
     change(replicas[1], settings=["shared_buffers=16MB", *limits], stop_limit_ms=15_000)
@@ -273,6 +276,7 @@ async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_s
     await check_false_primaries(replicas, server)  # even the key of the real server is not enough
 
 
+@variant
 async def test_replicas_change_from_the_former_password_without_a_lost_commit(
     replicas: Replicas, monkeypatch: pytest.MonkeyPatch
 ) -> None:

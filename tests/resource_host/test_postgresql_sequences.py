@@ -28,7 +28,12 @@ from servers.postgresql_programs import programs_of
 
 from quorate.sdk.memory import MemoryContext
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.soak,
+    pytest.mark.timeout(900),
+    pytest.mark.needs("postgresql", "pgbackrest"),
+]
 
 TRIAL = 3
 

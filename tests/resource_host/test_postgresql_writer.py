@@ -27,7 +27,12 @@ from servers.postgresql_programs import programs_of
 from quorate.model.resources.database_jobs import RestoreTarget
 from quorate.sdk.resource_type import ResourceFailed
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(400)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.soak,
+    pytest.mark.timeout(400),
+    pytest.mark.needs("postgresql", "pgbackrest"),
+]
 
 
 @pytest.fixture

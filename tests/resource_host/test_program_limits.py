@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from own_user import OWN_USER
-from real_nodes.host_under_test import HostUnderTest, bring_online, refusal, require_root
+from real_nodes.host_under_test import HostUnderTest, bring_online, refusal
 from real_nodes.hosted_processes import hosted_processes
 
 from quorate.model.resources.properties import PropertyValue
@@ -48,7 +48,6 @@ else:
 
 @pytest.fixture
 def host(tmp_path: Path) -> Iterator[HostUnderTest]:
-    require_root()
     with HostUnderTest(tmp_path) as made:
         yield made
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from own_user import OWN_USER
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, open_program, require_root
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, open_program
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.overriding import override
@@ -29,6 +29,8 @@ from quorate.wire.host_channel import (
     Terminate,
 )
 from quorate.wire.program_requests import DONE, ProgramAnswer
+
+pytestmark = pytest.mark.needs("curl")
 
 
 class Socket(http.client.HTTPConnection):
@@ -60,7 +62,6 @@ def ask(path: Path, method: str, what: str, body: bytes | None = None) -> tuple[
 
 @pytest.fixture
 def host(tmp_path: Path) -> Iterator[HostUnderTest]:
-    require_root()
     with HostUnderTest(tmp_path) as running:
         yield running
 

@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from real_nodes.redis_replicas import (
     LIMIT_S,
     SECRETS,
@@ -42,6 +43,8 @@ async def replicas() -> AsyncIterator[tuple[Redis, Redis, Redis]]:
         yield made
 
 
+@pytest.mark.shows("redis")
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_newest_replica_continues_and_the_former_primary_gets_its_data(
     replicas: tuple[Redis, Redis, Redis],
@@ -76,6 +79,7 @@ async def test_newest_replica_continues_and_the_former_primary_gets_its_data(
     assert (await ask(1, "GET", "a"), await ask(3, "GET", "b")) == ("3", "4")
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_restarted_server_knows_how_old_its_data_are(replicas: tuple[Redis, Redis, Redis]) -> None:
     """Redis counts from 0 again after a restart. All nodes lose power here, the second one earlier than the first."""
@@ -97,6 +101,7 @@ async def test_restarted_server_knows_how_old_its_data_are(replicas: tuple[Redis
     assert await order_of(first) > await order_of(second)
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_primary_that_stops_normally_leaves_everything_to_its_replicas(
     replicas: tuple[Redis, Redis, Redis],
@@ -129,6 +134,7 @@ def test_machine_that_leaves_the_cluster_keeps_no_keys_of_replicas(tmp_path: Pat
     assert not [folder for folder in keys if folder.exists()]
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_foreign_files_and_settings_of_the_cluster_are_refused(
     replicas: tuple[Redis, Redis, Redis], tmp_path: Path
@@ -145,6 +151,7 @@ async def test_foreign_files_and_settings_of_the_cluster_are_refused(
         redis(1, tmp_path, settings=["appendonly=no", "replica-read-only=no"])
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_standby_takes_changed_properties_and_notices_deleted_data(replicas: tuple[Redis, Redis, Redis]) -> None:
     first, second, _ = replicas
@@ -177,6 +184,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
     assert (await second.position(), await second.fits()) == (None, False)
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_copy_never_replaces_another_database(replicas: tuple[Redis, Redis, Redis]) -> None:
     first, second, third = replicas
@@ -204,6 +212,8 @@ async def test_copy_never_replaces_another_database(replicas: tuple[Redis, Redis
         Path(second._server.settings.data_folder, REDIS_IDENTITY).unlink()  # noqa: ASYNC240 - it is in memory
 
 
+@pytest.mark.needs("redis")
+@variant
 @pytest.mark.root
 @pytest.mark.parametrize("damage", ["flush", "other library", "other data", "older mark"])
 async def test_replicas_fail_over_after_their_state_was_removed_or_replaced(
@@ -258,6 +268,8 @@ def test_server_that_may_have_lost_its_data_with_its_state_reports_no_position()
     assert lost_state(empty, None, known.data) is None, "it has restarted without its files"
 
 
+@pytest.mark.needs("redis")
+@variant
 @pytest.mark.root
 async def test_failover_works_despite_settings_and_commands_of_users(replicas: tuple[Redis, Redis, Redis]) -> None:
     first, second, _ = replicas
@@ -301,6 +313,7 @@ async def test_failover_works_despite_settings_and_commands_of_users(replicas: t
     assert await administer(second, "CONFIG", "GET", "min-replicas-to-write") == "min-replicas-to-write\n1"
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_replica_that_cannot_reach_its_primary_is_stalled(
     replicas: tuple[Redis, Redis, Redis], monkeypatch: pytest.MonkeyPatch

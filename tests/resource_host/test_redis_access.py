@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from promises import check_nothing_lost
 from real_nodes.redis_replicas import (
     KEY,
@@ -118,6 +119,7 @@ async def arrives(primary: int, standby: int, *asked: Redis) -> None:
     await until(has_it, *asked)
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_listener_and_impostor_get_neither_data_nor_a_password(
     replicas: tuple[Redis, Redis, Redis], tmp_path: Path
@@ -157,6 +159,7 @@ async def test_listener_and_impostor_get_neither_data_nor_a_password(
         assert "PONG" not in await ask(1, "--tls", "--insecure", *own, "PING", port=TLS_PORT)
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_client_can_neither_act_as_a_replica_nor_repoint_one(replicas: tuple[Redis, Redis, Redis]) -> None:
     first, second, _ = replicas
@@ -192,6 +195,7 @@ async def refusal_of(command: str) -> str:
         return (await reader.readline()).decode()
 
 
+@pytest.mark.needs("redis")
 @pytest.mark.root
 async def test_new_keys_need_no_restart_and_cut_off_a_replica_with_old_keys(
     replicas: tuple[Redis, Redis, Redis],
@@ -248,6 +252,8 @@ async def write_always(confirmed: list[str]) -> None:
         await asyncio.sleep(0.02)
 
 
+@pytest.mark.needs("redis")
+@variant
 @pytest.mark.root
 async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
     replicas: tuple[Redis, Redis, Redis], monkeypatch: pytest.MonkeyPatch

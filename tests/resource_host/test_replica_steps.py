@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import ClassVar
 
+import pytest
 from in_memory.quiet_host import QuietHost
 
 from quorate.model.base import encode
@@ -297,6 +298,7 @@ async def test_replica_keeps_its_data_for_a_failover_until_its_requested_copy_be
         assert (report.fits, report.complete, report.request) == (True, True, "b")
 
 
+@pytest.mark.slow
 async def test_copy_reports_its_progress_and_ends_when_its_primary_is_replaced(tmp_path: Path) -> None:
     async with copying(tmp_path) as (take, calls):
         assert (await take(ReplicaStep("r", 2, "rebuild", "lost"))).details.progress == "half"

@@ -17,7 +17,7 @@ from quorate.resource_host.facilities.reservations import HostedReservations
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, ReservedByOthers
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("iscsi")]
 
 DISK = "/dev/disk"
 

@@ -114,6 +114,7 @@ async def started(made: MemoryContext, count: int = 1) -> None:
             await asyncio.sleep(0.01)  # the twin reports no start
 
 
+@pytest.mark.slow
 async def test_run_is_recorded_before_its_program_starts_and_its_failure_is_shown_until_a_run_succeeds() -> None:
     made = context()
     job = ScheduledJob(made)

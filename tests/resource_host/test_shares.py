@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, processes_with, require_root
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, processes_with
 from real_nodes.under_watch import until
 
 from quorate.adapters.process.proc import stat_fields
@@ -98,7 +98,6 @@ class Node:
 
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[Node]:
-    require_root()
     secrets, image = tmp_path / "secrets", tmp_path / "image"
     secrets.write_bytes(new_key())
     with image.open("wb") as file:
@@ -118,6 +117,8 @@ def node(tmp_path: Path) -> Iterator[Node]:
         shutil.rmtree(RUN_FOLDER, ignore_errors=True)
 
 
+@pytest.mark.shows("nfs_share")
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 def test_nfs_share_leaves_its_disk_at_once_and_remembers_its_clients_there(node: Node) -> None:
     bring_online(node.service, node.nfs())
@@ -133,6 +134,7 @@ def test_nfs_share_leaves_its_disk_at_once_and_remembers_its_clients_there(node:
     until("the grace period is over", lambda: node.nfs_client() == "some text", 30)
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 def test_nfs_share_refuses_clients_of_other_networks_and_writes_to_a_read_only_share(node: Node) -> None:
     bring_online(node.service, node.nfs(clients=["192.0.2.0/24"]))
@@ -143,6 +145,7 @@ def test_nfs_share_refuses_clients_of_other_networks_and_writes_to_a_read_only_s
     assert "ROFS" in node.nfs_client()
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 def test_nfs_share_believes_a_user_id_from_an_ordinary_port_only_if_it_is_told_so(node: Node) -> None:
     private = node.folder / "written"
@@ -157,6 +160,8 @@ def test_nfs_share_believes_a_user_id_from_an_ordinary_port_only_if_it_is_told_s
     until("the client writes", lambda: node.nfs_client(user=1234) == "some text", 30)
 
 
+@pytest.mark.shows("samba_share")
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 def test_samba_share_accepts_only_its_users_and_leaves_its_disk_at_once(node: Node) -> None:
     bring_online(node.service, node.samba())
@@ -170,6 +175,7 @@ def test_samba_share_accepts_only_its_users_and_leaves_its_disk_at_once(node: No
     assert not (RUN_FOLDER / "r").exists()
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 def test_samba_share_tells_strangers_nothing_and_lets_them_try_no_password(node: Node) -> None:
     node.run("ip", "address", "add", f"{ADDRESS}/32", "dev", "lo")
@@ -180,6 +186,7 @@ def test_samba_share_tells_strangers_nothing_and_lets_them_try_no_password(node:
     assert len(answers) == 1, "the answer says if the password is right"
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 @pytest.mark.parametrize("kind", ["nfs", "samba"])
 def test_neither_clients_nor_users_of_the_node_reach_the_files_that_control_a_server(node: Node, kind: str) -> None:
@@ -190,6 +197,7 @@ def test_neither_clients_nor_users_of_the_node_reach_the_files_that_control_a_se
     assert subprocess.run(("ls", RUN_FOLDER / "r"), user="nobody", capture_output=True, check=False).returncode
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 @pytest.mark.parametrize("kind", ["nfs", "samba"])
 def test_crash_of_the_server_is_reported_at_once(node: Node, kind: str) -> None:
@@ -202,6 +210,7 @@ def test_crash_of_the_server_is_reported_at_once(node: Node, kind: str) -> None:
     )
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 def test_shares_with_the_same_port_wait_for_their_addresses(node: Node) -> None:
     assert "net.ipv4.ip_nonlocal_bind=1" in node.refusal(node.nfs(address=ADDRESS))
@@ -215,6 +224,7 @@ def test_shares_with_the_same_port_wait_for_their_addresses(node: Node) -> None:
     assert "written" in node.samba_client("games%a $x'y", ADDRESS)
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 def test_folder_is_created_on_a_new_disk(node: Node) -> None:
     node.folder.rmdir()
@@ -232,6 +242,7 @@ def test_folder_that_clients_must_not_use_is_refused_with_the_remedy(node: Node)
     assert "let only root change it" in node.refusal(node.nfs("open"))
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 @pytest.mark.parametrize("kind", [NfsShare, SambaShare])
 async def test_missing_server_is_reported_with_its_package(node: Node, kind: type[SharedFolder]) -> None:
@@ -267,6 +278,7 @@ def test_value_that_would_add_settings_to_the_server_is_refused(name: str, value
     assert found
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 def test_folder_that_a_user_could_replace_by_a_link_after_the_start_is_not_shared(node: Node) -> None:
     """Samba follows the path again for each client."""

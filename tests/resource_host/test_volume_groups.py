@@ -14,7 +14,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, require_root
+from in_soak import variant
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.storage.lvm_volume_group import LvmVolumeGroup
@@ -38,7 +39,6 @@ def field(name: str) -> str:
 
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[str]:
-    require_root()
     image = tmp_path / "image"
     with image.open("wb") as file:
         file.truncate(32 << 20)
@@ -61,6 +61,8 @@ def opened(**properties: PropertyValue) -> Open:
     return Open("r", "lvm_volume_group", "disks", {"volume_group": GROUP, **properties})
 
 
+@pytest.mark.shows("lvm_volume_group")
+@pytest.mark.needs("lvm")
 @pytest.mark.root
 def test_new_owner_writes_its_system_id_into_the_volume_group(service: ServiceEnd, disk: str) -> None:
     run("vgcreate", GROUP, disk)
@@ -76,6 +78,7 @@ def test_new_owner_writes_its_system_id_into_the_volume_group(service: ServiceEn
     assert field("vg_systemid") == OWN_ID
 
 
+@pytest.mark.needs("lvm")
 @pytest.mark.root
 def test_volume_group_of_a_foreign_machine_is_taken_only_with_permission(service: ServiceEnd, disk: str) -> None:
     run("vgcreate", *ANY_MACHINE, GROUP, disk)
@@ -87,6 +90,8 @@ def test_volume_group_of_a_foreign_machine_is_taken_only_with_permission(service
     assert field("vg_systemid") == OWN_ID
 
 
+@pytest.mark.needs("lvm")
+@variant
 @pytest.mark.root
 def test_missing_volume_group_cannot_come_online_on_this_node(service: ServiceEnd) -> None:
     service.send(opened(), Online("r", 1))

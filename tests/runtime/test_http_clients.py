@@ -53,6 +53,7 @@ def get(server: UnfriendlyServer, limit_s: float = 600.0, *, cuts: bool = False)
     return HttpRequest("GET", f"http://{server.address}/", limit_s=limit_s, most_bytes=2000, cuts=cuts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("start", [OK + b"Slow: ", OK + b"\r\n"], ids=["head", "body"])
 async def test_answer_that_drips_ends_at_the_limit_of_the_whole_request(send: Send, start: bytes) -> None:
     with UnfriendlyServer(lambda: dripping(start)) as server, pytest.raises(NoAnswer) as raised:

@@ -13,7 +13,7 @@ from simulator.recovery.episodes import run_episodes
 from simulator.run import run
 from simulator.stories.stories import STORIES, Story
 
-pytestmark = pytest.mark.no_cover
+pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 SEEDS = 60
 

@@ -12,6 +12,8 @@ from simulator.world import World
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.core.incidents.recorder import IncidentRecorder
 
+pytestmark = pytest.mark.slow
+
 CUT_S, HEALED_S = 20.0, 26.0
 
 

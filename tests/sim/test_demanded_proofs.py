@@ -23,6 +23,7 @@ def suspended(seed: int) -> Story:
     return Story(f"suspended {seed}", options, proof_scripts.suspended)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", first(1, range(100, 108)))
 def test_suspended_virtual_machine_keeps_groups_that_require_fencing(seed: int) -> None:
     assert suspended(seed).run().problem == ""

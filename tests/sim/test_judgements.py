@@ -15,6 +15,8 @@ from quorate.model.base import encode, replace
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent
 
+pytestmark = pytest.mark.slow
+
 CALM = Options(seed=5, nodes=5, groups=2, timings=FAST, end_s=30.0, quiet_after_s=30.0, nothing_ends=True)
 
 

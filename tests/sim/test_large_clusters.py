@@ -11,7 +11,7 @@ from simulator.world import World
 from quorate.core.authority.timings import DEFAULT
 from quorate.core.network.paths import LARGE_EVERY
 
-pytestmark = pytest.mark.no_cover
+pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 
 def settled(nodes: int, voters: int) -> tuple[World, int]:

@@ -22,6 +22,7 @@ NOTICED_BY = {
 """Seeds that showed the fault before. They run first; if they do not show it any more, all seeds run."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("begin", [0, BLOCK])
 @pytest.mark.conformance("QU-28")
 def test_no_acknowledged_write_is_lost_and_never_two_nodes_go_on_separately(begin: int) -> None:

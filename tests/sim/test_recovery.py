@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from in_soak import SEED
+from in_soak import SEED, first
 from simulator.faults import inject
 from simulator.gateway import Gateway
 from simulator.options import Fault, Options
@@ -20,6 +20,8 @@ from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceFlags
 from quorate.schema.objects import ClusterStatus
 
+pytestmark = pytest.mark.slow
+
 ONCE_FAILED = (0, 1, 2, 3, 5, 12, 25, 34, 36, 40, 45, 920, 1174, 424471550, 424471692, 424472835, 695917909, 695919659)
 NEW_SEEDS, BATCHES = 2000, 20
 
@@ -29,7 +31,7 @@ def check(seed: int) -> None:
     assert not problem, f"{problem}; see every step: {replay_command(seed, kind='recovery')}"
 
 
-@pytest.mark.parametrize("seed", ONCE_FAILED)
+@pytest.mark.parametrize("seed", first(4, [*ONCE_FAILED]))
 def test_groups_serve_again_with_each_seed_that_once_failed(seed: int) -> None:
     check(seed)
 

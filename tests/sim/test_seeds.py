@@ -12,6 +12,8 @@ from simulator.run import replay_command, run
 
 from quorate.model.base import replace
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.timeout(300)
 @pytest.mark.conformance("MB-09", "MB-10", "ST-11")

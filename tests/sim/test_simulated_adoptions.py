@@ -12,6 +12,7 @@ from simulator.replication.rules import Broke
 CAUGHT_WITHIN = 300
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [40, pytest.param(2000, marks=pytest.mark.soak)])
 def test_replicas_go_on_with_the_adopted_data_and_lose_no_later_change(count: int) -> None:
     counts = Counter[str]()

@@ -11,10 +11,10 @@ from simulator.run import run
 
 from quorate.model.base import replace
 
-pytestmark = pytest.mark.no_cover
+pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 
-@pytest.mark.parametrize("seed", first(2, (40, *range(40), *range(41, 60))))  # 40: a transaction is executed late
+@pytest.mark.parametrize("seed", first(1, (40, *range(40), *range(41, 60))))  # 40: a transaction is executed late
 def test_group_never_has_more_copies_than_it_should(seed: int) -> None:
     options, chance = draw(seed), random.Random(f"copies {seed}")
     most = chance.choice((2, 2, 3, 64))

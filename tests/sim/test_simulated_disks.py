@@ -7,6 +7,8 @@ from in_soak import SEED
 from simulator.replicated_disk.broken import Broken
 from simulator.replicated_disk.world import Violation, World
 
+pytestmark = pytest.mark.slow
+
 ONCE_FAILED = (387751374,)
 """The twin of DRBD gave a new disk only the noted blocks, and so missed those of an interrupted first start."""
 

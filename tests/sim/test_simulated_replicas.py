@@ -8,6 +8,8 @@ import pytest
 from simulator.replication.database import ReplicatedDatabase
 from simulator.replication.rules import OF_POLICIES, Broke, Broken
 
+pytestmark = pytest.mark.slow
+
 BLOCK = 100
 CAUGHT_WITHIN = 5000
 NOTICED_BY = {

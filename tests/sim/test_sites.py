@@ -12,7 +12,7 @@ from simulator.world import World
 
 from quorate.core.authority.timings import Pace
 
-pytestmark = pytest.mark.no_cover
+pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 BEGIN_S = 8.0
 FAR = Pace(0.22, 1.1)

@@ -16,6 +16,8 @@ from quorate.model.base import encode, replace
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.records import Put
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(7, 48, 8)
 
 

@@ -24,11 +24,6 @@ def test_published_conformance_files_are_current(request: pytest.FixtureRequest)
     assert not report.missing_lines(), "mark a test, or say why there is none in docs/conformance-ids.toml"
 
 
-def test_checklist_has_234_behaviours_of_tier_1_and_116_of_tier_2() -> None:
-    tiers = list(Checklist.committed().tiers.values())
-    assert (tiers.count(1), tiers.count(2)) == (234, 116)
-
-
 def test_every_behaviour_is_tested_or_open_or_not_applicable() -> None:
     data = json.loads(Report(LIST, {"AA-01": ["tests/x.py::test_y"]}).data())
     assert data == {

@@ -90,6 +90,7 @@ def definitions(tree: ast.Module) -> Iterator[str]:
                 pass
 
 
+@pytest.mark.slow
 @pytest.mark.no_cover
 def test_everything_in_the_product_is_used_outside_tests() -> None:
     trees = {path: ast.parse(path.read_text()) for path in (ROOT / "src").rglob("*.py")}

@@ -134,6 +134,7 @@ def test_loading_the_service_loads_no_library_that_it_needs_later_or_never() -> 
     assert not {"cryptography", "httpx2"}.intersection(loaded)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loader", ["_load_server", "_load_forwarder"])
 def test_libraries_that_parse_python_code_are_loaded_by_one_module(loader: str) -> None:
     """A starting service runs both loaders at once. Python 3.11 raises SystemError if two threads parse code."""

@@ -91,14 +91,19 @@ def test_every_message_is_used() -> None:
 # ---------------------------------------------------------------- reasons and events
 
 
+@cache
+def calls_in(path: Path) -> list[tuple[ast.AST, ast.Call]]:
+    """Return every call in a module, with the function in which it stands."""
+    functions = (one for one in ast.walk(parsed()[path]) if isinstance(one, ast.FunctionDef | ast.AsyncFunctionDef))
+    return [(function, node) for function in functions for node in ast.walk(function) if isinstance(node, ast.Call)]
+
+
 def calls_of(folder: str, name: str) -> Iterator[tuple[ast.AST, ast.Call]]:
     """Return every call of this function or method below a folder, with the function in which it stands."""
-    for path, tree in parsed().items():
-        for function in ast.walk(tree) if path.is_relative_to(SOURCE / folder) else ():
-            if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
-                for node in ast.walk(function):
-                    if isinstance(node, ast.Call) and ast.unparse(node.func).rpartition(".")[2] == name:
-                        yield function, node
+    for path in parsed():
+        for function, call in calls_in(path) if path.is_relative_to(SOURCE / folder) else ():
+            if name in {getattr(call.func, "id", ""), getattr(call.func, "attr", "")}:
+                yield function, call
 
 
 def words_in(*nodes: ast.AST) -> set[str]:

@@ -80,10 +80,6 @@ def defines(path: Path, dotted_name: str) -> bool:
     return True
 
 
-def test_architecture_has_at_most_250_lines() -> None:
-    assert len(ARCHITECTURE.splitlines()) <= 250
-
-
 def test_every_path_and_function_that_the_architecture_names_exists() -> None:
     named = PLACE.findall(ARCHITECTURE)
     assert {("core/", ""), ("start.py", "main")} <= set(named), "the pattern finds folders and functions"

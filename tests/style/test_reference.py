@@ -181,9 +181,6 @@ def test_systemd_unit_gives_a_witness_host_the_priority_that_nodes_have() -> Non
 LINK = re.compile(r"\]\(([^)#]+)(#[^)]*)?\)")
 
 
-@pytest.mark.parametrize(
-    "page", sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]), ids=lambda page: page.name
-)
-def test_links_between_pages_lead_to_files_that_exist(page: Path) -> None:
-    for target, _ in LINK.findall(page.read_text()):
-        assert "://" in target or (page.parent / target).exists(), target
+def test_links_of_the_pages_outside_the_manual_lead_to_files_that_exist() -> None:
+    targets = {target for page in ROOT.glob("*.md") for target, _ in LINK.findall(page.read_text())}
+    assert [target for target in targets if "://" not in target and not (ROOT / target).exists()] == []

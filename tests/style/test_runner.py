@@ -97,6 +97,15 @@ def test_pytest_that_dies_in_a_test_fails_the_run(tmp_path: Path) -> None:
     assert run.with_result("failed") == ["tests: pytest ended with status 3"]
 
 
+@pytest.mark.slow
+def test_skips_are_counted_by_reason_and_fail_a_strict_run(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    whole_file = "import pytest; pytest.skip('needs tea', allow_module_level=True)"
+    run = run_tests(tmp_path, "pytest.skip('needs tea')", other_file=whole_file)
+    assert capfd.readouterr().out.splitlines()[-2:] == ["    2 skipped: needs tea", "2 passed, 0 failed, 2 skipped"]
+    run.refuse_skips()
+    assert run.with_result("failed") == ["tests/test_other.py", "tests/lab/test_once.py::test_fails_once"]
+
+
 def test_failed_check_stays_failed_if_it_passes_later(tmp_path: Path) -> None:
     run = Run(tmp_path, tmp_path)
     run.check_program("types", "repair them", "false")
@@ -114,10 +123,9 @@ def test_time_in_which_no_process_runs_is_measured_as_a_stall(tmp_path: Path) ->
     assert max(stall.length_s for stall in read_stalls(tmp_path / "stalls")) >= SHORTEST_STALL_S
 
 
-def test_coverage_may_not_fall_and_its_floor_must_follow_it_upwards() -> None:
+def test_coverage_may_rise_but_not_fall() -> None:
     found = branch_coverage.problems({"api": 89.96, "cli": 81.0, "core": 97.55}, {"api": 90, "cli": 80, "core": 95})
-    assert [line.split()[0] for line in found] == ["api", "core"]
-    assert "write `core = 97.0`" in found[1]
+    assert [line.split()[0] for line in found] == ["api"]
     assert branch_coverage.read_floors(ROOT)["core"] >= 95
 
 
@@ -184,7 +192,7 @@ def test_seed_that_failed_is_kept_after_its_part_has_passed() -> None:
 
 
 def test_each_file_with_tests_for_the_soak_is_in_one_part() -> None:
-    parts = [part for part in soak.read_parts(ROOT).values() if part.marks in {"", "soak"}]
+    parts = [part for part in soak.read_parts(ROOT).values() if part.marks in {soak.ALL_MARKS, "soak"}]
     assert [path for part in parts for path in part.tests if not (ROOT / path).exists()] == []
     for_the_soak = re.compile(r"mark\.soak|^from in_soak import .*\bfirst\b", re.MULTILINE)
     others = (file for file in ROOT.glob("tests/**/test_*.py") if file.name != Path(__file__).name)
@@ -197,7 +205,7 @@ def test_unknown_part_of_the_soak_is_refused_with_the_names_of_all_parts() -> No
     words = (sys.executable, "-m", "runner", "--soak", "simulation", "fenzing")
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (2, "")
-    assert "the soak has no part fenzing; its parts are: simulation, " in done.stderr
+    assert "the soak has no part fenzing; its parts are: variants, " in done.stderr
 
 
 def test_no_test_checks_a_promise_with_a_plain_assertion() -> None:

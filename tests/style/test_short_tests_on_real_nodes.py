@@ -1,4 +1,4 @@
-"""`./test` shows every promise, quorum model and means of protection on real nodes, not only the soak."""
+"""`./test` shows every promise, quorum model, means of protection and built-in type on real parts."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from typing import get_args
 import pytest
 
 from quorate.model.quorum.configuration import LIGHT_KINDS, QuorumModel, StorageKind
+from quorate.resources import BUILT_IN, FAMILIES
 
 ROOT = Path(__file__).parents[2]
-LEFT_OUT = re.compile(r"mark\.(soak|skip|xfail)|\bfirst\(")
+LEFT_OUT = re.compile(r"mark\.(soak|skip|xfail)|\bfirst\(|\bvariant\b")
 """A test does not count if `./test` can leave out any of its cases."""
 REAL = re.compile(r"mark\.(root|etcd)")
 
@@ -23,7 +24,8 @@ def subjects() -> set[str]:
     promises = {f"promise {number}" for number in re.findall(r"^(\d+)\. \*\*", section, re.MULTILINE)}
     assert promises, "the list of promises has moved"
     tie_breakers = set(get_args(StorageKind)) - LIGHT_KINDS - {""}
-    return {*promises, *get_args(QuorumModel), *tie_breakers, "fencing", "watchdog", "shared disk"}
+    types = {*BUILT_IN, *FAMILIES} - {"replicated_disk"}  # DRBD needs its own kernel: the soak has virtual machines
+    return {*promises, *get_args(QuorumModel), *tie_breakers, "fencing", "watchdog", "shared disk", *types}
 
 
 def shown_by(source: str) -> set[str]:
@@ -31,7 +33,7 @@ def shown_by(source: str) -> set[str]:
     body = ast.parse(source).body
     of_file = [text for one in body if isinstance(one, ast.Assign) and (text := ast.unparse(one)).startswith("pytestm")]
     found: set[str] = set()
-    for test in (one for one in body if isinstance(one, ast.FunctionDef) and one.name.startswith("test_")):
+    for test in (one for one in body if isinstance(one, ast.FunctionDef | ast.AsyncFunctionDef)):
         marks = " ".join((*of_file, *map(ast.unparse, test.decorator_list)))
         for mark in test.decorator_list if REAL.search(marks) and not LEFT_OUT.search(marks) else ():
             if isinstance(mark, ast.Call) and ast.unparse(mark.func) == "pytest.mark.shows":
@@ -39,10 +41,10 @@ def shown_by(source: str) -> set[str]:
     return found
 
 
-def test_every_promise_and_quorum_model_has_a_short_test_on_real_nodes() -> None:
-    sources = (path.read_text() for path in (ROOT / "tests/lab").rglob("test_*.py"))
+def test_every_promise_quorum_model_and_type_has_a_short_test_on_real_nodes() -> None:
+    sources = (path.read_text() for path in (ROOT / "tests").rglob("test_*.py"))
     shown = {subject for source in sources if "mark.shows" in source for subject in shown_by(source)}
-    assert subjects() - shown == set(), "give a test in tests/lab without the mark soak the mark `shows`"
+    assert subjects() - shown == set(), "give a test on real parts without the mark soak the mark `shows`"
     assert shown - subjects() == set(), "these subjects are not known"
 
 

@@ -37,7 +37,7 @@ from quorate.schema.fencing import NewFenceDevice
 from quorate.web.app import Console
 from quorate.web.service import Service
 
-pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.slow]
+pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.slow, pytest.mark.needs("chromium")]
 
 CHROMIUM = "/usr/bin/chromium"
 LIMIT_MS = 90_000

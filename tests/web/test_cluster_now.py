@@ -47,6 +47,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         await server.stop()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("world")
 async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_changes(
     tmp_path: Path, hidden_faults: Callable[[], str]
@@ -59,6 +60,7 @@ async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_ch
     assert "no number" in hidden_faults()
 
 
+@pytest.mark.slow
 async def test_stream_of_an_open_page_ends_with_its_session(world: NodeInMemory, tmp_path: Path) -> None:
     async with Service(tmp_path / "console.sock") as service, asyncio.timeout(60):
         live = Live(service)

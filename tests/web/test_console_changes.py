@@ -7,6 +7,7 @@ import re
 from html import unescape
 from pathlib import Path
 
+import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.console_browser import OWN, PASSWORD, Browser, add_past, browser
 from in_memory.node_in_memory import NodeInMemory, node_spec
@@ -34,6 +35,7 @@ from quorate.web.signing_in import COOKIE
 __all__ = ["browser"]
 
 
+@pytest.mark.slow
 async def test_act_shows_its_consequences_and_is_carried_out_with_the_name_of_the_person(browser: Browser) -> None:
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
@@ -55,6 +57,7 @@ async def test_act_shows_its_consequences_and_is_carried_out_with_the_name_of_th
     assert "<b>new</b> disk" in unescape((await browser.http.get("/changes")).text)
 
 
+@pytest.mark.slow
 async def test_locked_group_can_be_moved_all_the_same(browser: Browser) -> None:
     world = browser.world
     await browser.person("ann", "operator")
@@ -152,6 +155,7 @@ async def test_several_settings_of_a_group_are_changed_together_and_each_fault_i
     assert (spec.priority, spec.description) == (3000, "the shop")
 
 
+@pytest.mark.slow
 async def test_assistant_makes_a_service_and_keeps_all_answers(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
@@ -311,6 +315,7 @@ async def test_resource_gets_new_settings_and_nodes_in_one_dialog(browser: Brows
     assert (site.properties, site.possible_owners) == ({"command_line": "/bin/sleep 8", "user": "root"}, (1, 2))
 
 
+@pytest.mark.slow
 async def test_act_on_several_groups_is_one_change(browser: Browser) -> None:
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
@@ -332,6 +337,7 @@ async def test_act_on_several_groups_is_one_change(browser: Browser) -> None:
     assert (await browser.http.get("/several/stop")).headers["location"] == "/groups"
 
 
+@pytest.mark.slow
 async def test_groups_that_were_moved_together_are_moved_back_together(browser: Browser) -> None:
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
@@ -578,6 +584,7 @@ async def test_dialog_of_a_resource_sets_and_removes_node_values(browser: Browse
     assert "Command line on node2" not in (await browser.http.get("/resources/site")).text
 
 
+@pytest.mark.slow
 async def test_assistant_makes_a_service_on_a_replicated_disk_of_two_nodes(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")

@@ -60,6 +60,7 @@ async def confirm(browser: Browser, path: str, given: dict[str, str]) -> str:
     return words_of(looked)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", BAD_STATES)
 async def test_every_red_box_has_a_cause_and_buttons_that_work(admin: Browser, state: str) -> None:
     cause, words, button = BAD_STATES[state]
@@ -138,6 +139,7 @@ async def test_red_box_has_the_log_of_the_failed_resource_but_not_for_a_viewer(a
     assert (await admin.http.get("/resources/web%2Fsite/log")).status_code == 403
 
 
+@pytest.mark.slow
 async def test_page_does_not_wait_for_a_node_that_is_slow_with_its_log(admin: Browser) -> None:
     await BAD_STATES["failed"].cause(admin.world)
     has_page = asyncio.Event()
@@ -151,6 +153,7 @@ async def test_page_does_not_wait_for_a_node_that_is_slow_with_its_log(admin: Br
     has_page.set()
 
 
+@pytest.mark.slow
 async def test_pages_do_not_wait_for_the_first_forecast(admin: Browser) -> None:
     may_go_on = asyncio.Event()
     async with asyncio.TaskGroup() as tasks:
@@ -214,6 +217,7 @@ async def test_settings_have_units_and_words_and_the_changed_ones_come_first(adm
     assert not re.search(r"\d{5} ms|4294967295", rest.partition("What cannot be set")[0])
 
 
+@pytest.mark.slow
 async def test_new_health_check_is_named_in_the_changes_and_in_the_undo(admin: Browser) -> None:
     given = {"set:health_check": "tcp://192.0.2.7:80", "set:health_check_interval_ms": "3s"}
     shown = await confirm(admin, "/resources/web%2Fsite/change", given)
@@ -268,6 +272,7 @@ async def test_fence_device_is_added_tested_changed_used_and_deleted(admin: Brow
     assert not admin.world.view.fence_devices
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["2", "3", "4"])
 async def test_assistant_never_shows_a_password_and_no_browser_may_keep_it(admin: Browser, step: str) -> None:
     own = (await admin.form("/groups/web/move"))["own_text"]

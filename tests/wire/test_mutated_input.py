@@ -355,6 +355,7 @@ def read(name: str, data: bytes) -> None:
     assert time.thread_time() - began_s < LIMIT_S * slowdown(), f"{name}: {len(data)} bytes: {data[:400]!r}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", first(1, [300, 100_000]))
 @pytest.mark.parametrize("name", PARSERS)
 def test_randomly_changed_input_causes_no_undeclared_error(name: str, count: int) -> None:
@@ -363,6 +364,7 @@ def test_randomly_changed_input_causes_no_undeclared_error(name: str, count: int
         read(name, mutated(chance.choice(PARSERS[name].samples), chance))
 
 
+@pytest.mark.slow
 @pytest.mark.no_cover
 @pytest.mark.parametrize("name", PARSERS)
 def test_longest_input_needs_little_time_of_the_processor(name: str) -> None:

@@ -278,6 +278,7 @@ async def test_restore_starts_stopped_groups_again_if_another_group_does_not_sto
     assert all(world.view.intent(world.group_id(name)).persistent_state for name in ("mail", "web"))
 
 
+@pytest.mark.slow
 async def test_failed_restore_names_the_groups_that_it_left_offline(world: NodeInMemory) -> None:
     await make(world, "web")
     archive = await kept(world)

@@ -196,7 +196,9 @@ class _Collector:
 def gather() -> Report:
     """Collect all tests. Exit with the messages of pytest if that fails."""
     collector = _Collector()
-    code = pytest.main(["--collect-only", "-qq", "-p", "no:cacheprovider", str(ROOT / "tests")], [collector])
+    code = pytest.main(
+        ["--collect-only", "-qq", "-m", soak.ALL_MARKS, "-p", "no:cacheprovider", str(ROOT / "tests")], [collector]
+    )
     if code not in {pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED}:
         sys.exit("the tests cannot be collected; see above")
     return report_of(collector.items)

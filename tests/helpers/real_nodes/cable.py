@@ -63,8 +63,6 @@ class Namespace:
 @pytest.fixture
 def cable() -> Iterator[tuple[Namespace, Namespace]]:
     """Return the namespace of the owner and the namespace of a client."""
-    if os.geteuid() != 0:
-        pytest.fail("this test needs root (namespaces, netlink): run pytest as root, or deselect with -m 'not root'")
     tag = f"q{os.getpid()}-{next(_numbers)}"
     owner, client = Namespace(f"{tag}a", "192.0.2.1"), Namespace(f"{tag}b", "192.0.2.2")
     try:

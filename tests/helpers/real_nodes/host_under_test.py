@@ -15,7 +15,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Self
 
-import pytest
 from own_user import OWN_USER
 
 from quorate.adapters.program_groups import Controller, LimitsUnavailable, find_controllers
@@ -58,12 +57,6 @@ signal.pause()
 """
 BELOW_A_SENTINEL = (sys.executable, "-P", "-c", _SENTINEL)
 """Starts a host as the sentinel does. The next arguments are the folder of the node, and the command of the host."""
-
-
-def require_root() -> None:
-    """Fail with a clear message if the test does not run as root: the kernel would refuse what it needs."""
-    if os.geteuid() != 0:
-        pytest.fail("this test needs root (namespaces, netlink): run pytest as root, or deselect with -m 'not root'")
 
 
 def refusal(controller: Controller) -> str:

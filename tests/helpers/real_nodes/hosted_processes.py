@@ -8,8 +8,6 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import NoReturn
 
-from real_nodes.host_under_test import require_root
-
 from quorate.adapters.process.launcher import Launcher
 from quorate.resource_host.facilities.holdings import HoldingsClient
 from quorate.resource_host.facilities.processes import HostedProcesses
@@ -34,7 +32,6 @@ def hosted_processes(
     `log` gets the lines that the programs print. `answer` answers their requests to the cluster. `environment` has
     variables for all of them.
     """
-    require_root()
     launcher, holdings = Launcher(), HoldingsClient("test", sentinel)
     socket = ProgramSocket(folder / "socket", answer)
     try:

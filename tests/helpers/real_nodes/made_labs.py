@@ -55,8 +55,6 @@ def lab_folder() -> Iterator[Path]:
 @contextlib.contextmanager
 def namespaced(name: str, nodes: int = 3, *, quorum: str = "") -> Iterator[Scenario]:
     """Run a cluster in namespaces. Every node votes, and also the quorum resource if there is one."""
-    if os.geteuid() != 0:
-        pytest.fail("this test needs root (namespaces): run pytest as root, or deselect with -m 'not root'")
     with lab_folder():
         scenario = Scenario(
             Lab.make(name, nodes, PROFILE, namespaces=True, quorum=quorum, console=False), lambda _: None
@@ -68,8 +66,6 @@ def namespaced(name: str, nodes: int = 3, *, quorum: str = "") -> Iterator[Scena
 @contextlib.contextmanager
 def with_systemd(name: str, nodes: int) -> Iterator[Lab]:
     """Prepare machines with a real systemd, without a cluster."""
-    if os.geteuid() != 0:
-        pytest.fail("this test needs root (namespaces): run pytest as root, or deselect with -m 'not root'")
     with lab_folder():
         yield Lab.make(name, nodes, PROFILE, namespaces=True, systemd=True)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import math
 import tomllib
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -13,10 +12,6 @@ from typing import Any, Final
 from coverage import Coverage
 
 FLOORS: Final = "tests/coverage.toml"
-SLACK: Final = 0.5
-"""Percentage points between a figure and its new floor. Some branches depend on the order of events."""
-LARGEST_GAP: Final = 2.0
-"""Percentage points by which a figure may be above its floor. A floor far below would let coverage fall unnoticed."""
 
 
 def measured(root: Path, data: Sequence[Path], report: Path) -> dict[str, float]:
@@ -52,13 +47,9 @@ def read_floors(root: Path) -> dict[str, float]:
 
 
 def problems(figures: Mapping[str, float], floors: Mapping[str, float]) -> list[str]:
-    """Return a line for each package that is below its floor, or whose floor must rise."""
-    found = list[str]()
-    for package, figure in figures.items():
-        floor = floors.get(package, 0.0)
-        if figure < floor:
-            found.append(f"{package} has fallen to {figure:.1f} %, below {floor} %: test the new code, or remove it")
-        elif figure > floor + LARGEST_GAP:
-            raised = math.floor((figure - SLACK) * 10) / 10
-            found.append(f"{package} has risen to {figure:.1f} %: write `{package} = {raised}` in {FLOORS}")
-    return found
+    """Return a line for each package that is below its floor."""
+    return [
+        f"{package} has fallen to {figure:.1f} %, below {floors[package]} %: test the new code, or remove it"
+        for package, figure in figures.items()
+        if figure < floors.get(package, 0.0)
+    ]

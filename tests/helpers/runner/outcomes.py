@@ -29,7 +29,7 @@ class Outcome(msgspec.Struct, frozen=True):
     behaviours: tuple[str, ...] = ()
     """The lines of docs/conformance.md that the test shows."""
     reason: str = ""
-    """The beginning of the report of its failure."""
+    """The beginning of the report of its failure, or why it was skipped."""
 
     @property
     def file(self) -> str:
@@ -45,6 +45,12 @@ def read_outcomes(path: Path) -> dict[str, Outcome]:
     return {outcome.test: outcome for outcome in msgspec.json.Decoder(Outcome).decode_lines(path.read_bytes())}
 
 
+def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
+    if isinstance(report.longrepr, tuple):
+        return report.longrepr[2].removeprefix("Skipped: ")
+    return "" if report.passed else report.longreprtext[:REASON_LENGTH]
+
+
 class _Writer:
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -55,7 +61,7 @@ class _Writer:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         began_s, result, reason = self._running.get(report.nodeid, (boot_time_s(), "passed", ""))
-        reason = reason or (report.longreprtext[:REASON_LENGTH] if report.failed else "")
+        reason = reason if result == "failed" else _reason(report) or reason
         result = worse(result, "failed" if report.failed else "skipped" if report.skipped else "passed")
         self._running[report.nodeid] = (began_s, result, reason)
         if report.when == "teardown" or report.failed:  # a worker that crashes reports no teardown
@@ -64,8 +70,8 @@ class _Writer:
             self._write(Outcome(report.nodeid, result, began_s, boot_time_s(), is_real, lines, reason))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        if report.failed:
-            self._write(Outcome(report.nodeid, "failed"))
+        if not report.passed:
+            self._write(Outcome(report.nodeid, "failed" if report.failed else "skipped", reason=_reason(report)))
 
     def _write(self, outcome: Outcome) -> None:
         with self._path.open("ab") as file:

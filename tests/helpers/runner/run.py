@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
+import re
+import shutil
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final, TextIO
 
+import msgspec
+import pytest
+from needs import Plan
 from promises import FINDINGS
 
 from quorate.runtime.clock import boot_time_s
@@ -31,6 +38,26 @@ def threads_below(pid: int) -> list[Path]:
             for child in (thread / "children").read_text().split():
                 threads += threads_below(int(child))
     return threads
+
+
+@functools.cache
+def _can_use_sudo() -> bool:
+    """Ask for a password only on a terminal, and only once."""
+    if not shutil.which("sudo"):
+        return False
+    how = ("-p", "Some tests need root. Password of %u for sudo, or Ctrl-D to skip them: ")
+    words = ("sudo", *(how if sys.stdin.isatty() else ("-n",)), "true")
+    return subprocess.run(words, stderr=subprocess.DEVNULL, check=False).returncode == 0
+
+
+def _as_root(words: list[str], variables: Mapping[str, str]) -> list[str]:
+    """Return a command of pytest with sudo, if that is necessary and possible. Otherwise pytest skips some tests."""
+    if os.geteuid() == 0 or not _can_use_sudo():
+        return words
+    # Nothing that belongs to root may stay behind in the tree.
+    kept = {name: value for name, value in os.environ.items() if name.startswith("QUORATE_") or name == "PATH"}
+    given = {**kept, **variables, "PYTHONDONTWRITEBYTECODE": "1"}
+    return ["sudo", "env", *map("=".join, given.items()), *words, "-p", "no:cacheprovider"]
 
 
 class Run:
@@ -115,20 +142,52 @@ class Run:
         self._count(found)
         self._say_result(began_s, _ADVICE if any(outcome.result == "failed" for outcome in found.values()) else "")
 
+    def set_up(self, marks: str, paths: Sequence[str], *, as_root: bool) -> Plan | None:
+        """Find the chosen tests, and install what they need. Return None after a failure."""
+        file, plan = self.stalls.with_name("plan"), list[Plan]()
+
+        def find_problems() -> str:
+            file.touch()
+            words = [*PYTEST, "--collect-only", "-qq", "-m", marks, f"--write-plan={file}", *paths]
+            words = _as_root(words, {}) if as_root else words
+            done = subprocess.run(words, cwd=self.root, capture_output=True, text=True, check=False)
+            if done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED:
+                return "No test was chosen. For the tests of the soak, see: ./test --soak --list"
+            if done.returncode:
+                return re.sub(r"(?m)^\S+: \d+\n", "", done.stdout) + done.stderr or "pytest has failed"
+            found = msgspec.json.decode(file.read_bytes(), type=Plan)
+            if subprocess.run((self.root / "scripts/setup", *found.install), check=False).returncode:
+                return "scripts/setup has failed"
+            plan.append(found)
+            return ""
+
+        self.check("set-up", "correct what the lines above name, and run this command again", find_problems)
+        return next(iter(plan), None)
+
+    def refuse_skips(self) -> None:
+        """Count every skipped test as failed."""
+        for name in self.with_result("skipped"):
+            self.outcomes[name] = Outcome(
+                name, "failed", reason=f"--strict allows no skip: {self.outcomes[name].reason}"
+            )
+
     def check_promises(self) -> None:
         self.check("promises", "find the cause, even if the test passes the next time", self._findings.read_text)
 
     def say_totals(self) -> None:
-        """Print the end of the output. Its last line is `N passed, N failed`."""
+        """Print the end of the output. Its last line begins with `N passed, N failed`."""
         self.say()
         for name, stall in self.repeated.items():
             self.say(f"repeated after a stall of {stall.length_s:.2f} s: {name}")
         for name in self.with_result("failed")[:3]:  # of a long output, a server for CI may keep only the end
             self.say(self.outcomes[name].reason)
-        for result in ("skipped", "failed"):
-            for name in self.with_result(result):
-                self.say(f"{result}: {name}")
-        self.say(f"{len(self.with_result('passed'))} passed, {len(self.with_result('failed'))} failed")
+        for name in self.with_result("failed"):
+            self.say(f"failed: {name}")
+        skipped = Counter(self.outcomes[name].reason for name in self.with_result("skipped"))
+        for reason, count in skipped.most_common():
+            self.say(f"{count:5} skipped: {reason}")
+        totals = f"{len(self.with_result('passed'))} passed, {len(self.with_result('failed'))} failed"
+        self.say(f"{totals}, {skipped.total()} skipped" if skipped else totals)
 
     def include(self, other: Run) -> None:
         """Count the checks and tests of another run, too."""
@@ -154,20 +213,17 @@ class Run:
         self._outcomes.write_bytes(b"")
         variables = {**environment, FINDINGS: str(self._findings)}
         words = [*PYTEST, f"--outcomes={self._outcomes}", *arguments]
-        if as_root and os.geteuid() != 0:
-            # Nothing that belongs to root may stay behind in the tree.
-            kept = {name: value for name, value in os.environ.items() if name.startswith("QUORATE_") or name == "PATH"}
-            given = {**kept, **variables, "PYTHONDONTWRITEBYTECODE": "1"}
-            words = ["sudo", "env", *map("=".join, given.items()), *words, "-p", "no:cacheprovider"]
+        if as_root:
+            words = _as_root(words, variables)
         if self._background:
             words = ["nice", "-n", str(NICENESS), *words]
         output, variables = self._background, {**os.environ, **variables}
-        with subprocess.Popen(words, cwd=self.root, env=variables, stdout=output, stderr=output) as pytest:
-            self._pytest_pid = pytest.pid
+        with subprocess.Popen(words, cwd=self.root, env=variables, stdout=output, stderr=output) as process:
+            self._pytest_pid = process.pid
             try:
-                status = pytest.wait()
+                status = process.wait()
             except KeyboardInterrupt:
-                pytest.wait()  # it has got the signal, too, and removes its labs
+                process.wait()  # it has got the signal, too, and removes its labs
                 raise
             finally:
                 self._pytest_pid = 0

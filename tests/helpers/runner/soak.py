@@ -13,6 +13,7 @@ import msgspec
 
 PARTS: Final = "tests/soak.toml"
 RECORD: Final = "tests/soak-record.jsonl"
+ALL_MARKS: Final = "soak or not soak"
 PRODUCT: Final = ("src", "packaging", "requirements", "pyproject.toml")
 """The files that decide what a release does."""
 
@@ -22,7 +23,7 @@ class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     about: str
     tests: tuple[str, ...] = ()
-    marks: str = ""
+    marks: str = ALL_MARKS
     as_root: bool = True
     workers: int = 2
     environment: dict[str, str] = {}

@@ -98,8 +98,8 @@ def container_sas(key: str) -> str:
 
 @contextmanager
 def running_servers(folder: Path) -> Iterator[ObjectServers]:
-    """Run both servers until the end of the block. This needs the packages of `scripts/setup tests`."""
-    assert _AZURITE.exists(), "there is no Azurite: run scripts/setup tests"
+    """Run both servers until the end of the block. This needs the packages of `scripts/setup azurite`."""
+    assert _AZURITE.exists(), "there is no Azurite: run scripts/setup azurite"
     with ExitStack() as stack:
         s3 = stack.enter_context(_process(folder, "s3", sys.executable, str(Path(__file__).with_name("s3_program.py"))))
         options = ("--inMemoryPersistence", "--skipApiVersionCheck", "--silent", "--blobPort", "0")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
+from in_soak import variant
 from real_nodes.made_labs import quorate, quorate_output, shown
 from real_nodes.under_watch import until
 from servers.object_servers import ObjectServers, running_servers, write_credentials
@@ -12,7 +13,7 @@ from servers.object_servers import ObjectServers, running_servers, write_credent
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
 
-pytestmark = pytest.mark.etcd
+pytestmark = [pytest.mark.etcd, pytest.mark.needs("azurite")]
 
 LIMIT_S = 60.0
 DONE, EXISTS = 0, 2
@@ -85,6 +86,7 @@ def test_one_node_starts_alone_when_the_record_in_the_bucket_allows_it(beside_a_
     assert "written-alone" in quorate_output(lab, 1, "group", "list")
 
 
+@variant
 def test_light_witness_can_move_to_another_object_store_while_nodes_run(
     beside_a_bucket: Lab, servers: ObjectServers
 ) -> None:

@@ -26,7 +26,7 @@ from quorate.lab import backends
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.lab.shared_disks import SharedDisks, path
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300), pytest.mark.needs("iscsi", "procps")]
 
 LIMIT_S = 90.0
 DISK = "quorum"

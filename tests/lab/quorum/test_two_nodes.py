@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from in_soak import variant
 from promises import check_nothing_lost, check_probes
 from real_nodes.made_labs import group_names, namespaced
 from real_nodes.silences import check_survivor_keeps_its_program
@@ -20,7 +21,7 @@ from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("procps")]
 
 IMAGE_BYTES = 1 << 30
 
@@ -92,6 +93,7 @@ def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the
     two.cli(victim, "group", "delete", "written-while-away")
 
 
+@variant
 def test_program_keeps_its_process_when_the_idle_holder_of_the_storage_is_lost(two: Scenario) -> None:
     idle = two.lab.machine(holder(two)).number
     check_survivor_keeps_its_program(two.lab, 3 - idle, lambda: two.lab.power_off(idle))

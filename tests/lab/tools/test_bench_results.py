@@ -101,6 +101,7 @@ def test_figure_of_another_program_is_shown_below_the_same_figure_of_quorate() -
     assert [line.split("  ")[0] for line in lines[1:]] == [names[0], names[2], names[1], names[3]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["pacemaker", "patroni", "keepalived"])
 def test_benchmark_of_a_program_that_is_not_installed_is_left_out(tmp_path: Path, name: str) -> None:
     program = f"""

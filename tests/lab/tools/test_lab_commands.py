@@ -6,7 +6,6 @@ from collections.abc import Callable
 
 import pytest
 from click.testing import CliRunner
-from real_nodes.host_under_test import require_root
 from real_nodes.made_labs import machine_alone
 
 from quorate.cli.main import main
@@ -22,7 +21,6 @@ def command(*words: str) -> None:
 
 
 def test_each_failure_that_a_command_causes_is_ended_by_its_opposite() -> None:
-    require_root()
     with machine_alone("commands", systemd=False) as lab:
         backend, machine = lab.backend, lab.machine(1)
 

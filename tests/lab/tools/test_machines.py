@@ -43,8 +43,6 @@ s.recvfrom(99)
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """Three nodes without Quorate, and a client. Simple test programs replace the real ones."""
-    if os.geteuid() != 0:
-        pytest.fail("this test needs root (namespaces): run pytest as root, or deselect with -m 'not root'")
     folder = tmp_path_factory.mktemp("lab") / "lab"
     programs = stand_ins.make(tmp_path_factory.mktemp("programs"))
     with pytest.MonkeyPatch.context() as environment:

@@ -38,6 +38,7 @@ def etcd_of(release: str, folder: Path) -> Path:
     return program
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", COMMANDS)
 def test_command_refuses_an_etcd_that_damages_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str

@@ -104,6 +104,7 @@ async def test_new_authorities_restart_the_member_while_the_node_keeps_the_stora
     assert after.start == before.start
 
 
+@pytest.mark.slow
 async def test_node_whose_member_does_not_end_stops_saying_that_it_controls_the_storage(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -132,6 +133,7 @@ async def test_member_that_the_cluster_has_replaced_makes_way_for_the_new_one(tm
         await node.until(lambda status: status.lacks_data and not status.runs)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("applied", "code"), [(7, ""), (8, "quorum_member_missing")])
 async def test_member_does_not_start_if_its_data_are_newer_than_its_log(
     tmp_path: Path, applied: int, code: str

@@ -133,6 +133,7 @@ def test_holding_is_on_disk_when_it_is_granted(server: ServerUnderTest) -> None:
     assert list(Holdings(server.folder / "holdings", BOOT).held) == [holding]
 
 
+@pytest.mark.slow
 def test_changes_that_only_a_type_can_undo_prevent_the_proof_but_no_new_resource_host(server: ServerUnderTest) -> None:
     process, changes = server.process(), OtherHolding("r")
     server.ask(Register(1, "shared", "r", process), Register(2, "shared", "r", changes))
@@ -309,6 +310,7 @@ def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: Server
     assert restarted(server.folder).end_leftovers() == ""
 
 
+@pytest.mark.slow
 def test_start_fails_if_a_process_of_a_former_sentinel_does_not_end(server: ServerUnderTest) -> None:
     with hanging_process() as (pid, _):
         server.server.holdings.add(ProcessHolding(pid, start_time_ticks(pid)), "shared")

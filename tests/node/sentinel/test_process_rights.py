@@ -42,8 +42,6 @@ children.reap(sys.argv[2], 0.0)
 @pytest.fixture(scope="module")
 def node() -> Iterator[Node]:
     """Start one node, and wait until it is up."""
-    if os.geteuid() != 0:
-        pytest.fail("this test needs root (namespaces): run pytest as root, or deselect with -m 'not root'")
     folder = Path(tempfile.mkdtemp(prefix="q"))
     with pytest.MonkeyPatch.context() as environment:
         environment.setenv(ROOT_ENVIRONMENT, str(folder))

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from in_soak import first
+from in_soak import first, variant
 from real_nodes.one_node import Node
 from real_nodes.real_processes import has_ended
 
@@ -157,6 +157,7 @@ def test_node_continues_with_the_installed_release_and_keeps_its_lease(running: 
     running.until(lambda: running.processes() == {})
 
 
+@variant
 def test_node_stops_although_a_child_process_hangs(running: Node) -> None:
     """A suspended process never handles SIGTERM."""
     os.kill(running.process("etcd"), signal.SIGSTOP)
@@ -182,6 +183,7 @@ def test_node_with_a_damaged_state_file_names_the_file_and_does_not_start(
     assert node.processes() == {}
 
 
+@variant
 def test_node_reports_a_missing_link_and_forms_its_cluster_after_the_limit(nodes: list[Node]) -> None:
     node = make_node(nodes, b="198.18.77.1/24")  # no machine has this address
     with node.file_paths.settings.open("a") as settings:

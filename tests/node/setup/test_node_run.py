@@ -55,6 +55,7 @@ def test_start_names_a_damaged_identity_or_replica_file(file_paths: FilePaths, n
     assert name in refused(file_paths)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["node.key", "node.pem", "node-ca.pem", "heartbeat.key", "secrets.key", "api.key", "user-ca.pem"]
 )

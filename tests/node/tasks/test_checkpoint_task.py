@@ -203,6 +203,7 @@ async def test_secret_checkpoint_is_restored_only_with_the_keys_of_its_cluster(
     assert again.given[-1][1] == "hush hush hush"
 
 
+@pytest.mark.slow
 async def test_large_checkpoint_is_stored_in_parts_and_replaced_as_a_whole(world: NodeInMemory, tmp_path: Path) -> None:
     path = tmp_path / "large"
     assert world.view.cluster is not None

@@ -49,6 +49,7 @@ async def test_new_service_compares_the_saved_read_position_with_the_database(
     assert await ReadPositionTask(context).is_ahead()
 
 
+@pytest.mark.slow
 async def test_position_is_saved_in_a_cluster_that_was_formed_only_once(world: NodeInMemory, tmp_path: Path) -> None:
     """A forced quorum takes the age of the data from this file. etcd touches its own files at each start."""
     context = GivenContext(world.view, world.store, root=tmp_path / "node")

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import socket
 
+import pytest
+
 from quorate.model.base import replace
 from quorate.node.validation.dialogue import HeardProbe
 from quorate.node.validation.probes import LARGE_PACKETS, SMALL_PACKETS, Listener, send_probes
@@ -21,6 +23,7 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
+@pytest.mark.slow
 def test_packets_are_counted_in_each_direction_and_closed_ports_are_found() -> None:
     udp_port, tcp_port, closed_port = free_ports(3)
     targets = tuple(

@@ -12,7 +12,7 @@ from servers.iscsi_target import OpenDisk, running_target
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.node.validation.shared_disks import SharedDisks, key_of, use_of
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.needs("iscsi")]
 
 SECRET = "5f" * 16
 

@@ -63,7 +63,7 @@ PROBLEMS: Final[Messages] = {
     "lab_image_failed": Message(
         "the image for virtual machines cannot be made: {problem}",
         cause="A script in the source tree makes the image from Debian's packages, and installs Quorate there.",
-        remedy="run the command from a source tree on Debian, after: scripts/setup soak",
+        remedy="run the command from a source tree on Debian, after: scripts/setup etcd namespaces qemu",
     ),
     "lab_incomplete": Message(
         "the cluster of lab {lab} is not complete",
