@@ -6,7 +6,7 @@ again, with no help but the commands in the status. In the second half, the clus
 restore of the database with replicas must have every acknowledged row, too. One seed gives the same faults and pauses,
 but the nodes can react with another timing. To repeat a run:
 
-    QUORATE_TEST_SEED=7 QUORATE_TEST_FAULTS=10 .venv/bin/python -m pytest -s tests/lab/test_random_faults.py
+    QUORATE_TEST_SEED=7 QUORATE_TEST_FAULTS=10 .venv/bin/python -m pytest -m soak -s tests/lab/test_random_faults.py
 """
 
 from __future__ import annotations
