@@ -414,6 +414,7 @@ def test_program_that_forks_without_end_is_ended_completely() -> None:
         assert user_processes(64321) == []
 
 
+@pytest.mark.needs("pid-namespaces")
 def test_ordinary_user_can_run_programs_in_a_sandbox() -> None:
     """Without root, a user namespace contains the processes."""
     prefix = AS_ORDINARY_USER if os.geteuid() == 0 else ()
@@ -498,6 +499,7 @@ def wait_until_ended(pid: int) -> None:
     assert ended, f"process {pid} was left behind"
 
 
+@pytest.mark.needs("pid-namespaces")
 async def test_failed_start_says_that_the_user_does_not_exist(launcher: Launcher) -> None:
     with pytest.raises(LaunchFailed, match=r"^user nobdy: this node has no such user$"):
         await launcher.launch(launch("/bin/true", user="nobdy"), grant)

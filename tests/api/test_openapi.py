@@ -179,6 +179,7 @@ def test_answers_are_as_the_openapi_document_says(label: str, count: int, cluste
     compare()
 
 
+@pytest.mark.needs("ocf")
 @pytest.mark.parametrize(
     ("path", "body"),
     [

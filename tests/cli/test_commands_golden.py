@@ -13,6 +13,7 @@ from textwrap import dedent
 import pytest
 from click.testing import CliRunner
 from in_memory.command_line import CommandLine
+from own_user import OWN_USER
 
 from quorate.cli.main import NOUNS, main
 
@@ -370,7 +371,7 @@ def test_resource_maintenance_command_requires_a_reason_and_an_online_resource(l
     line.do(line.world.report_desired_states("web"))
     told = line.run("resource", "maintenance", "addr", "--for", "2h", "--reason", "a new cable")
     assert "failed health checks are ignored" in told
-    assert re.search(r"addr is in maintenance since \d\d:\d\d, started by root: a new cable", line.run("status"))
+    assert re.search(rf"addr is in maintenance since \d\d:\d\d, started by {OWN_USER}: a new cable", line.run("status"))
     assert "for 7200 s more" in line.run("explain", "resource", "addr")
     assert "has ended" in line.run("resource", "maintenance", "addr", "--off")
 

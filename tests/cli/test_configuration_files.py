@@ -248,6 +248,7 @@ def test_one_file_can_move_change_and_remove_everything_at_once(files: Files) ->
     assert "nobody is told about problems" in files.line.run("alert", "list")
 
 
+@pytest.mark.needs("ocf")
 @pytest.mark.parametrize(
     ("program", "text"), [("pacemaker", USUAL_CIB), ("keepalived", USUAL_KEEPALIVED)], ids=["cib", "conf"]
 )

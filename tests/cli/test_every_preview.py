@@ -8,6 +8,7 @@ import pytest
 from command_tree import COMMANDS
 from in_memory.command_line import CommandLine
 from in_memory.node_in_memory import NodeInMemory
+from own_user import OWN_USER
 
 from quorate.core.network.discovery import discover
 from quorate.model import keys
@@ -66,7 +67,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "node stop node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "node restart node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "node upgrade node1": (),
-    "group cancel-move spare": ("group spare stays on node2: root cancelled the move",),
+    "group cancel-move spare": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
     "group create new": ("group new gets the owner node2",),
     "group delete idle --force": (),
     "group depends-on web [spare]": (),
@@ -130,7 +131,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "type unregister own": (),
     "history revert REVISION": (),
     "incident note 55 text": (),
-    "operation cancel OPERATION": ("group spare stays on node2: root cancelled the move",),
+    "operation cancel OPERATION": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
 }
 """Every changing command, with texts that its preview must show. Without texts: no resource stops, starts or moves."""
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from in_memory.command_line import CommandLine, command_line
+from own_user import OWN_USER
 from textual.pilot import Pilot
 
 from quorate.api.listeners.server import ApiServer
@@ -101,7 +102,7 @@ async def test_screen_answers_the_three_questions_and_shows_nodes_groups_and_cha
     line: CommandLine, columns: int, lines: int
 ) -> None:
     async with person(line, columns, lines) as ann:
-        await ann.sees("■ db is not served", "○ Nothing else at risk", "● No failures yet", "root started web")
+        await ann.sees("■ db is not served", "○ Nothing else at risk", "● No failures yet", f"{OWN_USER} started web")
         rows = [row.split() for row in ann.lines]
         assert ["▸", "node1", "●", "up", "coordinator", "yes", "1"] in rows
         assert ["web", "●", "online", "node1", "node3"] in rows
@@ -141,9 +142,9 @@ async def test_group_is_moved_with_the_keyboard_after_its_consequences_were_show
         await ann.pilot.press("tab", "tab", *"disk", "enter")
         await ann.sees("quorate group move web --reason disk --wait")
         assert line.world.view.intent(line.world.group_id("web")).move is None
-        await ann.sees("root requested a move: disk")
+        await ann.sees(f"{OWN_USER} requested a move: disk")
         await ann.pilot.press("enter")
-        await ann.sees("Move web: begun", "root moved web  disk")
+        await ann.sees("Move web: begun", f"{OWN_USER} moved web  disk")
         assert line.world.view.intent(line.world.group_id("web")).move is not None
 
 
@@ -194,7 +195,7 @@ async def test_refused_act_shows_the_reason_and_what_helps(line: CommandLine) ->
         await ann.sees("This is not possible now:", "▲ maintenance needs a reason", "→ give a reason")
         assert ann.app.screen.query_one("#apply").disabled
         await ann.pilot.press("tab", *"disk")
-        await ann.sees("--reason disk", "root has set the group to maintenance")
+        await ann.sees("--reason disk", f"{OWN_USER} has set the group to maintenance")
         assert not ann.app.screen.query_one("#apply").disabled
 
 

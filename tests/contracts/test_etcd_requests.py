@@ -251,6 +251,7 @@ async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_calle
         assert (impatient.cancelled(), streams) == (True, [1, 3, next_stream])
 
 
+@pytest.mark.etcd
 async def test_member_without_a_leader_refuses_watches_on_one_connection(tmp_path: Path) -> None:
     """After each refusal, etcd resets the stream. A new connection for each attempt took half of the services' time."""
     with running_members(tmp_path, ["a", "b"]) as members:

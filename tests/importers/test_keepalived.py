@@ -182,6 +182,7 @@ def test_other_files_are_refused(text: str) -> None:
         import_keepalived(text, "it")
 
 
+@pytest.mark.needs("procps")
 @pytest.mark.parametrize(
     ("scripts", "codes"),
     [

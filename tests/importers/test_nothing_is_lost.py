@@ -37,6 +37,7 @@ def is_noticed(before: Result, after: Result) -> bool:
     return NEW in repr(after.configuration) or bool(outcome(after)[1] - outcome(before)[1])
 
 
+@pytest.mark.needs("ocf")
 def test_the_usual_configurations_have_no_part_that_is_left_out() -> None:
     """Otherwise, the other tests could not see what happens inside this part."""
     differences = {"secret", "domain", "postgresql", "redis", "replicated_agent", "apart", "group_order", "alert_data"}
@@ -44,6 +45,7 @@ def test_the_usual_configurations_have_no_part_that_is_left_out() -> None:
     assert Result.of(import_keepalived(USUAL_KEEPALIVED, "it")).codes == {"priorities", "check", "majority"}
 
 
+@pytest.mark.needs("ocf")
 @pytest.mark.slow
 @pytest.mark.parametrize("addition", ["attribute", "element", "value"])
 def test_an_unknown_addition_anywhere_in_a_cib_is_reported(addition: str) -> None:
@@ -61,6 +63,7 @@ def test_an_unknown_addition_anywhere_in_a_cib_is_reported(addition: str) -> Non
     assert lost == []
 
 
+@pytest.mark.needs("ocf")
 def test_an_unknown_value_anywhere_in_a_cib_changes_the_file_or_is_reported() -> None:
     before, lost = from_pacemaker(USUAL_CIB), []
     for root, element in places_in_cib():

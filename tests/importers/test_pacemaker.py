@@ -9,6 +9,8 @@ from quorate.api.handlers.configuration_input import read_configuration
 from quorate.importers.pacemaker import import_pacemaker
 from quorate.model.problems import Refused
 
+pytestmark = pytest.mark.needs("ocf")
+
 WANTED = """
 groups:
   slow:

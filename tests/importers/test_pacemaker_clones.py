@@ -10,6 +10,8 @@ from in_memory.command_line import command_line
 
 from quorate.schema.configuration import Settings
 
+pytestmark = pytest.mark.needs("ocf")
+
 PING = clone("ping-clone", primitive("gw", "ocf:pacemaker:ping", "host_list=192.0.2.1~192.0.2.2 multiplier=100"), "")
 PROXY = clone("proxy", primitive("p"), "")
 WITH = '<rsc_colocation rsc="{}" with-rsc="{}" score="{}"/>'

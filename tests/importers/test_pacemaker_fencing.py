@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from foreign_configurations import Result, cib, clone, from_pacemaker, primitive
 
+pytestmark = pytest.mark.needs("ocf")
+
 
 def device(name: str, given: str, agent: str = "fence_virsh", meta: str = "") -> str:
     return primitive(name, f"stonith:{agent}", given, meta)

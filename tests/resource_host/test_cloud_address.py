@@ -175,6 +175,7 @@ async def test_aws_route_names_the_source_check_as_an_obstacle(cloud: Served) ->
     assert "eni-1 --no-source-dest-check" in await provider.obstacle()
 
 
+@pytest.mark.needs("cloud")
 @pytest.mark.parametrize(
     ("given", "reason"),
     [

@@ -105,6 +105,7 @@ class Copies:
         return 0, action != "stop"
 
 
+@pytest.mark.needs("ocf")
 async def test_all_that_an_agent_prints_when_it_fails_is_in_the_log() -> None:
     world = World(
         answer_call=lambda action, _: (7 if action == "monitor" else 1, False), output="no /var/log/db\nfailed\n"
@@ -114,6 +115,7 @@ async def test_all_that_an_agent_prints_when_it_fails_is_in_the_log() -> None:
     assert outcome.log == ("warning: start: no /var/log/db", "warning: start: failed")
 
 
+@pytest.mark.needs("ocf")
 async def test_service_of_a_promotable_agent_is_online_only_as_primary() -> None:
     kind = find_type("ocf:heartbeat:Stateful")
     agent = Copies(fails=False)
@@ -129,6 +131,7 @@ async def test_service_of_a_promotable_agent_is_online_only_as_primary() -> None
     assert "promote" not in agent.calls
 
 
+@pytest.mark.needs("ocf")
 @pytest.mark.parametrize("first_refusal", ["monitor", "start"])
 async def test_agent_that_is_not_installed_lets_its_group_try_another_node(first_refusal: str) -> None:
     def answer(action: str, _: bool) -> tuple[int, bool]:
@@ -149,6 +152,7 @@ def test_agent_that_needs_several_copies_is_refused(name: str) -> None:
         find_type(f"ocf:{name}")
 
 
+@pytest.mark.needs("ocf")
 def test_unknown_agent_is_refused_if_it_talks_to_its_other_copies() -> None:
     assert agent_refusal("own", {"start", "promote", "notify"})
     assert not agent_refusal("own", {"start", "promote"})

@@ -137,6 +137,7 @@ async def test_replica_that_has_followed_longest_becomes_primary_although_scores
     assert not (nodes.folder / "state2").exists()
 
 
+@pytest.mark.needs("ocf")
 @pytest.mark.parametrize(
     ("name", "reason"),
     [

@@ -233,6 +233,8 @@ def test_folder_is_created_on_a_new_disk(node: Node) -> None:
     assert node.folder.is_dir()
 
 
+@pytest.mark.needs("nfs", "samba", "procps")
+@pytest.mark.root
 def test_folder_that_clients_must_not_use_is_refused_with_the_remedy(node: Node) -> None:
     (node.disk / "link").symlink_to(node.folder)
     refusals = {"missing": "create it", "link": f"set folder={node.folder}", "": "share a folder below it"}

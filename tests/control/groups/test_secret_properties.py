@@ -150,6 +150,7 @@ async def database_content(world: NodeInMemory) -> bytes:
     return b"".join(item.value for item in (await world.store.read(prefixes=("",))).items) + shown
 
 
+@pytest.mark.needs("ocf")
 async def test_any_parameter_of_an_agent_can_be_made_secret_and_stays_secret(world: NodeInMemory) -> None:
     await prepare_for_agent(world, level=3)
     await make_resource(world, "agent", type=AGENT, properties={"fake": "hush-1"}, secrets=("FAKE",))
@@ -183,6 +184,7 @@ async def test_password_in_an_ordinary_value_gets_one_warning_that_does_not_repe
     assert [one.code for one in group.warnings] == ["secret_in_value"]
 
 
+@pytest.mark.needs("ocf")
 async def test_secret_that_an_older_node_would_ignore_is_refused_during_an_upgrade(world: NodeInMemory) -> None:
     await prepare_for_agent(world, level=2)
     with pytest.raises(Refused) as caught:

@@ -14,12 +14,14 @@ from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources.loading.own_types import types_folder
 
 
+@pytest.mark.needs("ocf")
 def test_list_has_every_agent_but_not_the_files_that_agents_share() -> None:
     agents = list_types(ClusterView(), InstalledTypes(), "ocf:").types
     assert "ocf:heartbeat:redis" in agents
     assert [name for name in agents if ":." in name] == []
 
 
+@pytest.mark.needs("ocf")
 @pytest.mark.parametrize(
     ("given", "remedy"),
     [

@@ -26,7 +26,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT, CONTROL_NETWORK, SWITCH, Hardware, LabError
 from quorate.runtime.clock import boot_time_s
 
-ON_VIRTUAL_MACHINES = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1800)]
+ON_VIRTUAL_MACHINES = [pytest.mark.root, pytest.mark.needs("etcd", "qemu"), pytest.mark.soak, pytest.mark.timeout(1800)]
 """The `pytestmark` of a test file."""
 LIMIT_S = 90.0
 LOGS = Path(__file__).parents[3] / "build/virtual-logs"

@@ -27,8 +27,15 @@ def programs_of(version: str) -> Path:
         return Path(subprocess.check_output([sys.executable, INSTALLER, version], text=True, timeout=600).strip())
 
 
+def _of_this_machine() -> Path:
+    try:
+        return find_programs(DEFAULTS, "")
+    except NoPrograms:
+        return Path("/nonexistent")  # pytest must load the tests before it can skip them
+
+
 _CHOSEN: Final = os.environ.get("QUORATE_TEST_POSTGRESQL", "")
-PROGRAMS: Final = programs_of(_CHOSEN) if _CHOSEN else find_programs(DEFAULTS, "")
-VERSION: Final = _version_in(PROGRAMS)
+PROGRAMS: Final = programs_of(_CHOSEN) if _CHOSEN else _of_this_machine()
+VERSION: Final = _version_in(PROGRAMS) if PROGRAMS.exists() else "0"
 PROGRAM_FOLDER: Final = str(PROGRAMS) if _CHOSEN else ""
 """The value of the property `program_folder` with which a new database gets this version."""

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machines
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 
 PREPARATION = """
 modprobe -a drbd loop

@@ -15,7 +15,7 @@ from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, vir
 
 from quorate.core.authority.timings import WIDE
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 NAME = "iqn.2000-01.test.lab"
 QUORUM, DATA = (f"/dev/disk/by-path/ip-10.77.5.3:3260-iscsi-{NAME}:disks-lun-{lun}" for lun in (0, 1))
 TARGET = f"""

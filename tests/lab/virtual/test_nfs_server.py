@@ -13,7 +13,7 @@ from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, vir
 
 from quorate.core.authority.timings import WIDE
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 NFS_LEASE_S = 20
 """The server forgets the locks of a lost client after this time. Usual are 90 s, which only make these tests longer."""
 SERVER = f"""

@@ -15,7 +15,7 @@ from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machi
 from quorate.core.authority.timings import WIDE
 from quorate.lab.plan import CLUSTER_NETWORKS, STORAGE_NETWORKS
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 ADDRESS = "10.77.30.80"
 CABLES = ("a", "san1")
 BOND = r"""

@@ -12,7 +12,7 @@ from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, vir
 
 from quorate.core.authority.timings import WIDE
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 TIMEOUT_S = 15
 """Longer than a takeover by the lease, so that only the wait for the watchdog keeps a group from running twice."""
 CALM_S = 10

@@ -10,7 +10,7 @@ from in_soak import SEED
 from real_nodes.replicated_disks import FAILURES, WrittenDisk, written_disk
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 FAILURES_OF_ONE_RUN = 10
 
 

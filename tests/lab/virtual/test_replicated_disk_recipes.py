@@ -12,7 +12,7 @@ import promises
 import pytest
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machines
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 
 PAGE = (Path(__file__).parents[3] / "docs/howto/replicated-disk.md").read_text()
 DISK = "/dev/disk/by-id/virtio-data"

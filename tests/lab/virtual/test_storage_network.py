@@ -23,7 +23,7 @@ from servers.redfish import running_controller
 
 from quorate.lab.plan import CLIENT, CONTROL_NETWORK
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 
 NAME = "iqn.2000-01.test.lab"
 WWIDS = [f"360014050000000{lun}aa000000000000000" for lun in (0, 1)]

@@ -12,7 +12,7 @@ from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machi
 from quorate.lab import qemu
 from quorate.lab.plan import LabError
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 DISK = "/dev/disk/by-id/virtio-data1"
 UPTIME_STEP_S = 0.02
 """Two durations from /proc/uptime can differ by this much, because it has only two decimals."""

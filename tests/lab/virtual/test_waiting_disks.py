@@ -14,7 +14,7 @@ from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, vir
 
 from quorate.core.timing_advice import DISK_LEASE_MS
 
-pytestmark = [ON_VIRTUAL_MACHINES, pytest.mark.needs("qemu")]
+pytestmark = ON_VIRTUAL_MACHINES
 NAME = "iqn.2000-01.test.lab"
 SHARED = ("--disk", f"/dev/disk/by-path/ip-10.77.5.3:3260-iscsi-{NAME}:disks-lun-0", "--mount-point", "/srv/shared")
 STEPS = "/srv/shared/steps"

@@ -142,6 +142,7 @@ def test_start_time_is_read_correctly_from_a_process_with_an_unusual_name(tmp_pa
         assert start_time_ticks(pid) >= plain
 
 
+@pytest.mark.root
 def test_address_holding_is_gone_if_its_interface_was_removed() -> None:
     assert end_holding(AddressHolding(999_999, "192.0.2.7", 24)) == -1
 

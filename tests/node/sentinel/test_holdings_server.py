@@ -250,6 +250,7 @@ def test_holding_of_a_dead_host_stays_on_the_list_until_it_has_ended(server: Ser
     assert not has_ended(other.pid)
 
 
+@pytest.mark.needs("pid-namespaces")
 def test_new_host_must_wait_until_the_holdings_of_the_former_host_have_ended(server: ServerUnderTest) -> None:
     """A new host reports that it runs nothing. The service concludes from this that everything has ended."""
     with hanging_process() as (pid, end):
@@ -310,6 +311,7 @@ def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: Server
     assert restarted(server.folder).end_leftovers() == ""
 
 
+@pytest.mark.needs("pid-namespaces")
 @pytest.mark.slow
 def test_start_fails_if_a_process_of_a_former_sentinel_does_not_end(server: ServerUnderTest) -> None:
     with hanging_process() as (pid, _):

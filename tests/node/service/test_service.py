@@ -34,6 +34,7 @@ def create_service(root: Path) -> Service:
     return Service(FilePaths(root))
 
 
+@pytest.mark.etcd
 async def test_service_empties_every_log_of_the_node_that_is_too_long(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -55,6 +56,7 @@ async def test_service_empties_every_log_of_the_node_that_is_too_long(
     await service.context.etcd_client.aclose()
 
 
+@pytest.mark.etcd
 async def test_status_shows_problems_with_the_certificates_of_authorities_and_witness_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -69,6 +71,7 @@ async def test_status_shows_problems_with_the_certificates_of_authorities_and_wi
     await service.context.etcd_client.aclose()
 
 
+@pytest.mark.etcd
 @pytest.mark.conformance("SL-04")
 async def test_running_service_uses_a_changed_log_level_of_the_cluster(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
