@@ -66,6 +66,7 @@ def test_node_looks_for_the_server_of_each_type_with_data(name: str) -> None:
     assert name in FINDERS or not has_data or name in {"file_system", "lvm_volume_group"}  # these have no server
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.parametrize("name", WITH_PORT)
 async def test_check_of_a_node_names_the_program_that_has_the_port(name: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as other:

@@ -53,6 +53,7 @@ async def replicas() -> AsyncIterator[Replicas]:
         yield opened
 
 
+@pytest.mark.needs("postgresql")
 async def test_wrong_properties_and_foreign_files_change_nothing(tmp_path: Path) -> None:
     foreign = tmp_path / "n1"
     foreign.mkdir()
@@ -72,6 +73,7 @@ async def test_wrong_properties_and_foreign_files_change_nothing(tmp_path: Path)
         postgresql(1, tmp_path, settings=["work_mem=8MB", "FSync =off", "wal_level=minimal"])
 
 
+@pytest.mark.needs("postgresql")
 async def test_takeover_never_creates_or_empties_a_database(tmp_path: Path) -> None:
     replica = postgresql(1, tmp_path, user=OWN_USER, take_over=True)
     await replica.open()

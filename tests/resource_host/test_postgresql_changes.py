@@ -84,6 +84,7 @@ async def answer_of(program: asyncio.subprocess.Process, statement: str) -> str:
     return (await program.stdout.readline()).decode().strip()
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.slow
 async def test_commits_wait_for_two_copies_and_never_have_fewer_than_required(replicas: Replicas) -> None:
     async def commit_that_waits(row: int) -> asyncio.Task[str]:

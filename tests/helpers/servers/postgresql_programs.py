@@ -36,6 +36,6 @@ def _of_this_machine() -> Path:
 
 _CHOSEN: Final = os.environ.get("QUORATE_TEST_POSTGRESQL", "")
 PROGRAMS: Final = programs_of(_CHOSEN) if _CHOSEN else _of_this_machine()
-VERSION: Final = _version_in(PROGRAMS) if PROGRAMS.exists() else "0"
+VERSION: Final = _version_in(PROGRAMS) or "0"
 PROGRAM_FOLDER: Final = str(PROGRAMS) if _CHOSEN else ""
 """The value of the property `program_folder` with which a new database gets this version."""
