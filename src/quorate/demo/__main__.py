@@ -21,8 +21,9 @@ from quorate.demo.run import LAB, SLACK_MS, Demo, WebServerDemo
 from quorate.demo.services import Services
 from quorate.demo.two_nodes import TwoNodes
 from quorate.lab.cluster import clear
+from quorate.lab.loopback import WEAK_ISOLATION
 from quorate.lab.plan import LabError, default_folder
-from quorate.lab.privileges import can_use_namespaces
+from quorate.lab.privileges import why_no_namespaces
 from quorate.lab.scenario import GROUP, group_processes, prefer_own_programs
 from quorate.model.problems import error
 from quorate.runtime.clock import boot_time_s
@@ -33,6 +34,8 @@ SILENCE_S = 10.0
 
 class ThreeNodes(WebServerDemo):
     """Defines the steps of the demo with three nodes, which all have a vote."""
+
+    left_out = "the virtual IP and the network outage"
 
     @override
     def steps(self) -> None:
@@ -58,14 +61,15 @@ class ThreeNodes(WebServerDemo):
             limit_ms=0.0,
             changes=False,
         )
-        server = scenario.server_pid(owner)
-        self.step(
-            f"the switch is off for {SILENCE_S:g} s",
-            self._restart_switch,
-            limit_ms=1000 * SILENCE_S + 2 * SLACK_MS,
-            changes=False,
-        )
-        self.check("the web server has kept its process", held=server in group_processes(lab, owner))
+        if lab.plan.namespaces:
+            server = scenario.server_pid(owner)
+            self.step(
+                f"the switch is off for {SILENCE_S:g} s",
+                self._restart_switch,
+                limit_ms=1000 * SILENCE_S + 2 * SLACK_MS,
+                changes=False,
+            )
+            self.check("the web server has kept its process", held=server in group_processes(lab, owner))
         self.step(
             f"sentinel, service and resource host of {owner.name} are killed together",
             lambda: lab.kill(owner.name, ["sentinel", "service", "host"]),
@@ -95,7 +99,9 @@ def _interrupted(number: int, _: object) -> NoReturn:
 
 def main() -> int:
     """Run the demo. Return its exit status."""
-    parser = argparse.ArgumentParser(description="Let real nodes on this machine fail, and show what happens.")
+    parser = argparse.ArgumentParser(
+        prog="./demo", allow_abbrev=False, description="Let real nodes on this machine fail, and show what happens."
+    )
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--two-nodes", action="store_true", help="use two nodes and a quorum storage")
     kind.add_argument(
@@ -112,18 +118,27 @@ def main() -> int:
     prefer_own_programs()
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, _interrupted)
-    if not can_use_namespaces():
-        print_problem(error("demo_without_namespaces"))
-        return Exit.REFUSED
+    chosen = Services if options.services else TwoNodes if options.two_nodes else ThreeNodes
+    if reason := why_no_namespaces():
+        if chosen.systemd:
+            print_problem(error("demo_without_namespaces", reason=reason))
+            return Exit.REFUSED
+        say(f"Left out: {chosen.left_out}. The nodes run on loopback, because {reason}.")
+        say("To see every scene, run the demo with sudo on a Linux host or VM, or as root in a privileged container.")
+        say("")
+    return _run(chosen, options.profile, keep=options.keep)
+
+
+def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
     folder: Path = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    clear(folder)
     demo: Demo | None = None
     try:
-        chosen = Services if options.services else TwoNodes if options.two_nodes else ThreeNodes
-        demo = chosen(options.profile)
+        demo = chosen(profile)
+        if demo.scenario.lab.has_weak_isolation:
+            demo.say(WEAK_ISOLATION)
         demo.run()
-        if options.keep:
+        if keep:
             demo.restart_all_nodes()
     except LabError as failure:
         print_problem(failure.problem)
@@ -132,16 +147,17 @@ def main() -> int:
     except BaseException:
         clear(folder)
         raise
-    if not options.keep:
+    if not keep:
         clear(folder)
     if demo is None or demo.failures:
         say(f"FAILED: {'; '.join(demo.failures) if demo else 'the lab could not be created'}")
         return 1
     say("All checks passed.")
-    if options.keep:
+    if keep:
         say("The cluster is still running. Try:")
+        sudo = "sudo " if os.geteuid() == 0 and "SUDO_USER" in os.environ else ""
         for words in ("exec 1 -- quorate status", "exec 1 -- quorate explain group web", "power-off 2", "down"):
-            say(f"  .venv/bin/quorate lab {words}")
+            say(f"  {sudo}.venv/bin/quorate lab {words}")
     return 0
 
 

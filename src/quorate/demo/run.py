@@ -13,8 +13,9 @@ from quorate.cli.terminal import say
 from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab
+from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import GROUP, TARGET, Scenario
+from quorate.lab.scenario import GROUP, Scenario
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
@@ -31,11 +32,15 @@ class Demo:
     nodes = 3
     quorum = ""
     systemd = False
+    left_out = ""
+    """The scenes that a lab on loopback cannot show."""
 
     def __init__(self, profile: str) -> None:
         self.began = time.monotonic()
         self.failures: list[str] = []
-        lab = Lab.make(LAB, self.nodes, profile, namespaces=True, quorum=self.quorum, systemd=self.systemd)
+        lab = Lab.make(
+            LAB, self.nodes, profile, namespaces=can_use_namespaces(), quorum=self.quorum, systemd=self.systemd
+        )
         self.scenario = Scenario(lab, self.say)
         self.bound_ms = 0.0
 
@@ -129,9 +134,9 @@ class WebServerDemo(Demo):
         scenario = self.scenario
         scenario.bring_up()
         self.read_takeover_bound()
-        scenario.make_group(self.preferred)
-        self.say(f"group {GROUP} is online: a web server with its own address {TARGET}")
-        with probing(scenario.lab, TARGET, scenario.record_path):
+        target = scenario.make_group(self.preferred)
+        self.say(f"group {GROUP} is online: a web server at {target}")
+        with probing(scenario.lab, target, scenario.record_path):
             self.steps()
         probes = outages.read(scenario.record_path)
         both = outages.both_active(probes)

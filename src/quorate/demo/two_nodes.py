@@ -20,6 +20,7 @@ class TwoNodes(WebServerDemo):
     nodes = 2
     quorum = "directory"
     preferred = "node1"
+    left_out = "the virtual IP, the storage outage and the network outage"
 
     @override
     def steps(self) -> None:
@@ -46,6 +47,8 @@ class TwoNodes(WebServerDemo):
         self.wait_until_all_vote()
         self.start_stale_node(owner, other)
         self.wait_until_all_vote()
+        if not lab.plan.namespaces:
+            return
         self.step(
             "both nodes lose the quorum storage, and get it back",
             self.interrupt_storage,

@@ -18,6 +18,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from quorate.files.lab_isolation import MARKER
 from quorate.files.paths import UnsafePath, locate_file
 from quorate.lab import backends, qemu
 from quorate.lab.backends import ROLES, Backend, Cut, error_text
@@ -77,6 +78,11 @@ class Lab:
         if not isinstance(self.backend, VirtualMachines):
             raise LabError("lab_without_virtual_machines", lab=self.plan.name)
         return self.backend
+
+    @property
+    def has_weak_isolation(self) -> bool:
+        """True if nodes of this lab run programs without PID namespaces."""
+        return any((self.folder / machine.name / MARKER).exists() for machine in self.plan.node_machines)
 
     @staticmethod
     def find(name: str) -> Lab:

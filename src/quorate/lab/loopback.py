@@ -17,12 +17,16 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
+from quorate.files.lab_isolation import MARKER
 from quorate.lab.backends import Cut, SharedKernel, base_environment, is_stopped, kill, send, stop
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.plan import MACHINE_ENVIRONMENT, LabError, Machine
 from quorate.lab.privileges import can_isolate_programs, why_no_namespaces
 from quorate.runtime.overriding import override
 
+WEAK_ISOLATION: Final = (
+    "Weak isolation: this machine forbids PID namespaces, so a program could outlive its node. Only a lab allows this."
+)
 OFF_LIMIT_S: Final = 10.0
 """Most seconds for killing all processes of a node. A process that is blocked in the kernel does not end."""
 _ON: Final = "on"
@@ -34,7 +38,7 @@ def notices() -> list[str]:
         f"This lab has no network namespaces, because {why_no_namespaces() or 'you have used --loopback'}. All nodes "
         "use loopback addresses of this machine. IP address resources do not work, and connections cannot be cut."
     )
-    return [limits] if can_isolate_programs() else [limits, "Programs cannot get PID namespaces here."]
+    return [limits] if can_isolate_programs() else [limits, WEAK_ISOLATION]
 
 
 class Loopback(SharedKernel):
@@ -47,6 +51,8 @@ class Loopback(SharedKernel):
         """Make the node's folder, and a file that marks it as switched on. The node never starts by itself."""
         del bare
         (self._folder / machine.name / "root").mkdir(parents=True, exist_ok=True)
+        if not can_isolate_programs():
+            (self._folder / machine.name / MARKER).touch()
         self._mark(machine).touch()
 
     def power_off(self, machine: Machine) -> None:

@@ -30,7 +30,7 @@ def why_no_namespaces() -> str:
     if os.geteuid() != 0:
         return "you are not root"
     if not _can_unshare("--net", "--uts", "--ipc", "--mount-proc"):
-        return "this machine or container forbids new namespaces"
+        return "namespaces are forbidden here"
     effective = Path("/proc/self/status").read_text().partition("CapEff:")[2].split()[0]
     if not int(effective, 16) >> _CAP_NET_ADMIN & 1:
         return "the capability CAP_NET_ADMIN is missing"

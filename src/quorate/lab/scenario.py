@@ -8,6 +8,9 @@ from __future__ import annotations
 
 import json
 import os
+import pwd
+import shlex
+import socket
 import sys
 import time
 from collections.abc import Callable
@@ -19,7 +22,7 @@ from quorate.lab import backends, commands, failover_phases, outages
 from quorate.lab.backends import error_text
 from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import RUN_LOG
-from quorate.lab.plan import LabError, Machine
+from quorate.lab.plan import MACHINE_ENVIRONMENT, LabError, Machine
 from quorate.model.base import decode, encode
 from quorate.runtime.clock import boot_time_s
 from quorate.schema.objects import NodeList
@@ -139,24 +142,39 @@ class Scenario:
             return False
         return len(store["voters_up"]) == count and all(node["state"] != "joining" for node in nodes)
 
-    def make_group(self, preferred: str = "node2", *, failback: bool = True) -> None:
-        """Create a group with an address, and a web server that depends on it."""
-        command = " ".join((*WEB_SERVER, ADDRESS, str(PORT)))
+    def make_group(self, preferred: str = "node2", *, failback: bool = True) -> str:
+        """Create and start a group with a web server. Return the address and port at which it answers."""
         # After a complete stop, let the first node that returns start the group at once, without waiting for the
         # preferred owner. The tests measure takeovers, not waits (decision 0083).
         self.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
         back = ("--failback", "immediate") if failback else ()
         self.cli(1, "group", "create", GROUP, "--preferred", preferred, *back)
+        target = self._add_server_with_address() if self.lab.plan.namespaces else self._add_server_on_loopback()
+        self.cli(1, "group", "start", GROUP, "--wait")
+        return target
+
+    def _add_server_with_address(self) -> str:
         self.cli(
             *(1, "resource", "create", "address", "--group", GROUP, "--type", "IP Address"),
             *("--set", f"address={ADDRESS}", "--set", "prefix_length=24", "--restart-delay-ms", "0"),
         )
+        self._add_server((*WEB_SERVER, ADDRESS, str(PORT)), "--depends-on", "[address]")
+        return TARGET
+
+    def _add_server_on_loopback(self) -> str:
+        with socket.create_server((f"{self.lab.plan.block}.100", 0)) as unused:
+            address, port = unused.getsockname()
+        # With this variable, the lab counts the server among the processes of its node.
+        script = f'export {MACHINE_ENVIRONMENT}="$0/$QUORATE_NODE"; exec "$@" "$QUORATE_NODE"'
+        self._add_server(("/bin/sh", "-c", script, str(self.lab.folder), *WEB_SERVER, address, str(port)))
+        return f"{address}:{port}"
+
+    def _add_server(self, command: tuple[str, ...], *options: str) -> None:
         self.cli(
             *(1, "resource", "create", "server", "--group", GROUP, "--type", "Generic Application"),
-            *("--set", f"command_line={command}", "--set", "user=root"),
-            *("--depends-on", "[address]", "--restart-delay-ms", "0"),
+            *("--set", f"command_line={shlex.join(command)}", "--set", f"user={_own_user()}"),
+            *("--restart-delay-ms", "0", *options),
         )
-        self.cli(1, "group", "start", GROUP, "--wait")
 
     # ---------------------------------------------------------------- observing
 
@@ -201,6 +219,13 @@ class Scenario:
         if not found:
             raise LabError("process_missing", machine=machine.name, processes="web server")
         return found[0]
+
+
+def _own_user() -> str:
+    try:
+        return pwd.getpwuid(os.geteuid()).pw_name
+    except KeyError:
+        raise LabError("lab_user_without_name", number=os.geteuid()) from None
 
 
 def prefer_own_programs() -> None:

@@ -10,13 +10,18 @@ import socket
 import sys
 
 
-def serve(address: str, port: int) -> None:
-    """Answer all connections one after the other, each with the name of this machine."""
+def serve(address: str, port: int, node: str = "") -> None:
+    """Answer all connections one after the other, each with the name of this machine.
+
+    On loopback, all nodes have the same host name and address. So the server answers with `node`, and shares its port:
+    if it ran on two nodes, clients would see both.
+    """
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, bool(node))
     listener.bind((address, port))
     listener.listen(128)
-    body = os.uname().nodename.encode()
+    body = (node or os.uname().nodename).encode()
     head = b"HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n" % len(body)
     while True:
         connection, _ = listener.accept()
@@ -30,4 +35,4 @@ def serve(address: str, port: int) -> None:
 
 
 if __name__ == "__main__":
-    serve(sys.argv[1], int(sys.argv[2]))
+    serve(sys.argv[1], int(sys.argv[2]), *sys.argv[3:])

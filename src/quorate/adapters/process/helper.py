@@ -29,7 +29,13 @@ from quorate.adapters.process import kernel
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.first_process import make_first_process, namespaces
 from quorate.adapters.process.output import PERIOD_S, Output
-from quorate.adapters.process.program_start import Entrance, send_signals, start_program, start_program_on_machine
+from quorate.adapters.process.program_start import (
+    Entrance,
+    send_signals,
+    start_program,
+    start_program_below_subreaper,
+    start_program_on_machine,
+)
 from quorate.adapters.process.requests import (
     FILES_LIMIT,
     GROUP_VARIABLE,
@@ -44,8 +50,10 @@ from quorate.adapters.process.requests import (
     read_secrets_file,
 )
 from quorate.files.control_groups import kill_processes_in
+from quorate.files.lab_isolation import has_weak_isolation
 from quorate.files.mounts import mounts_are_shared
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.lease_page import LeaseReader
 
 LEASE_CHECK_S: Final = 1.0
@@ -91,7 +99,10 @@ class _Helper:
         self._control = control
         self._lease = lease
         kinds = namespaces() | (kernel.CLONE_NEWNS if mounts_are_shared() else 0)
-        self._entrance = Entrance(kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC))
+        self._is_weak = has_weak_isolation(quorate_environment())
+        self._entrance = Entrance(
+            0 if self._is_weak else kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
+        )
         self._sandboxes: dict[int, int] = {}
         """The pid handles of the first processes of all sandboxes, by pid."""
         self._control_groups: dict[int, Path] = {}
@@ -160,6 +171,8 @@ class _Helper:
                         self._control_groups[handle] = Path(control_group)
                 case StartProgram(sandbox) if self._sandboxes[sandbox] in self._control_groups:
                     start_program_on_machine(request, self._entrance, self._sandboxes[sandbox], *files)
+                case StartProgram(sandbox) if self._is_weak:
+                    start_program_below_subreaper(request, self._sandboxes[sandbox], *files)
                 case StartProgram(sandbox):
                     start_program(request, self._entrance, self._sandboxes[sandbox], *files)
                 case SendSignals(sandbox):

@@ -37,6 +37,7 @@ _PR_SET_PDEATHSIG: Final = 1
 _PR_GET_PDEATHSIG: Final = 2
 _PR_CAPBSET_DROP: Final = 24
 _PR_SET_TIMERSLACK: Final = 29
+_PR_SET_CHILD_SUBREAPER: Final = 36
 _PR_SET_NO_NEW_PRIVS: Final = 38
 _CAPABILITY_HEADER: Final = (0x2008_0522, 0)
 """The header for capget and capset: version 3 of the format, and 0 for the calling thread."""
@@ -62,6 +63,11 @@ def signal_of_parents_end() -> int:
     number = ctypes.c_int()
     _raise_on_error(_LIBRARY.prctl(_PR_GET_PDEATHSIG, ctypes.byref(number), 0, 0, 0), "prctl")
     return number.value
+
+
+def become_subreaper() -> None:
+    """Make this process the parent of all orphans among its descendants."""
+    _raise_on_error(_LIBRARY.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
 
 
 def forbid_new_privileges() -> None:

@@ -27,8 +27,11 @@ from quorate.adapters.process.process_helper import Helper
 from quorate.adapters.process.program_output import ProgramOutput
 from quorate.adapters.process.requests import SIZE_LIMIT_BYTES, OpenSandbox, ReadOutput, StartProgram, encode
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
+from quorate.adapters.process.weak_sandbox import WeakSandbox
+from quorate.files.lab_isolation import has_weak_isolation
 from quorate.model.base import LocalValue
 from quorate.model.secret_mask import complete_lines
+from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.tasks import start_task
 
 Registration = Callable[[int, int], Awaitable[None]]
@@ -170,6 +173,7 @@ class Launcher:
         helper kills them all. A spare sandbox ends if it was not needed for `spare_kept_s`.
         """
         self._sandboxes: set[Sandbox] = set()
+        self._kind = WeakSandbox if has_weak_isolation(quorate_environment()) else Sandbox
         self._opening = asyncio.Semaphore(OPENINGS)
         self._spare_kept_s = spare_kept_s
         self._spares: dict[str, asyncio.Task[Sandbox]] = {}
@@ -217,7 +221,7 @@ class Launcher:
 
     async def _open(self) -> Sandbox:
         async with self._opening:
-            sandbox = await open_sandbox(self._helper, OpenSandbox(), Sandbox)
+            sandbox = await open_sandbox(self._helper, OpenSandbox(), self._kind)
         self._keep(sandbox)
         return sandbox
 

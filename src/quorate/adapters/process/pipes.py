@@ -28,19 +28,20 @@ class PipeReader:
 
     def close(self) -> None:
         """Pass on the data that are waiting in the pipe, and close the pipe."""
-        self._drain()
+        self.drain()
         self._finish()
 
     def detach(self) -> int:
         """Pass on the data that are waiting in the pipe. Return the pipe for another reader, or -1 at its end."""
-        self._drain()
+        self.drain()
         if self.ended.done():
             return -1
         self._loop.remove_reader(self._descriptor)
         self.ended.set_result(None)
         return self._descriptor
 
-    def _drain(self) -> None:
+    def drain(self) -> None:
+        """Pass on the data that are waiting in the pipe."""
         for _ in range(_DRAIN_CHUNKS):
             if self.ended.done() or not self._read():
                 return

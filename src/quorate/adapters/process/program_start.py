@@ -21,8 +21,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import kernel, subreaper
 from quorate.adapters.process.account import Account
+from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.requests import SendSignals, StartProgram
 from quorate.files.command_code import FIRST_LINE_BYTES
 from quorate.files.path_rights import RUN_REMEDY, command_problem
@@ -125,6 +126,37 @@ def start_program_on_machine(
         _finish(fork_and_wait, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
 
 
+def start_program_below_subreaper(
+    request: StartProgram, first_process: int, status: int, report: int, output: int
+) -> None:
+    """Start a program in a weak sandbox, as `start_program_on_machine` does in a machine sandbox. Raises OSError."""
+
+    def fork_and_reap() -> None:
+        os.setsid()
+        kernel.become_subreaper()
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+        os.dup2(first_process, 0)
+        os.dup2(status, 1)
+        own = os.getpid()
+        os.write(status, f"{subreaper.STARTED} {own} {start_time_ticks(own)}\n".encode())
+        if subreaper.has_sandbox_ended():
+            raise OSError("it has ended")
+        if os.fork() == 0:
+            _become(request, None, report, output, dies_with=own)
+        subreaper.execute()
+
+    if os.fork() == 0:
+        _finish(fork_and_reap, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
+
+
+def _die_with(parent: int) -> None:
+    """Let the kernel kill this process when this parent exits. Do nothing for 0."""
+    if parent:
+        kernel.die_with_parent(signal.SIGKILL)
+        if os.getppid() != parent:
+            raise OSError("it has ended")
+
+
 def _close_all_but(*kept: int) -> None:
     """Close all descriptors except 0, 1, 2 and these."""
     first = 3
@@ -143,7 +175,7 @@ def send_signals(request: SendSignals, entrance: Entrance, first_process: int) -
     entrance.act_inside(first_process, kill)
 
 
-def _become(request: StartProgram, wake: int | None, report: int, output: int) -> NoReturn:
+def _become(request: StartProgram, wake: int | None, report: int, output: int, dies_with: int = 0) -> NoReturn:
     """Turn this process into the program that was requested. If a step fails, report the step and the reason."""
     step = ""
 
@@ -183,6 +215,7 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int) -
             account.become()
         if not request.allow_new_privileges:
             do_step("no new privileges", kernel.forbid_new_privileges)
+        do_step("sandbox", lambda: _die_with(dies_with))
         os.umask(0o022)
         do_step(f"working folder {request.working_folder}", lambda: os.chdir(request.working_folder))
         _wake_first_process(wake)

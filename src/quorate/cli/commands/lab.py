@@ -14,7 +14,7 @@ from quorate.cli.session import print_problem
 from quorate.cli.terminal import say, say_json
 from quorate.lab.backends import ROLES
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.loopback import notices
+from quorate.lab.loopback import WEAK_ISOLATION, notices
 from quorate.lab.plan import (
     NETWORKS,
     PROFILES,
@@ -67,7 +67,8 @@ def lab() -> None:
 @click.option(
     "--loopback",
     is_flag=True,
-    help="Run the nodes as ordinary processes with loopback addresses. This is the default for users other than root.",
+    help="Run the nodes as ordinary processes with loopback addresses. This is the default without root, "
+    "and in a container.",
 )
 @click.option(
     "--systemd",
@@ -183,10 +184,11 @@ def status(name: str, as_json: bool) -> None:
     Example:
       quorate lab status
     """
-    machines, cuts = Lab.find(name).status()
+    found = Lab.find(name)
+    machines, cuts = found.status()
     if as_json:
         data = {"machines": [asdict(machine) for machine in machines], "cuts": [asdict(cut) for cut in cuts]}
-        say_json(data, indent=1)
+        say_json({**data, "weak_isolation": found.has_weak_isolation}, indent=1)
         return
     for machine in machines:
         addresses = " ".join(f"{network}={address}" for network, address in machine.addresses.items())
@@ -194,6 +196,8 @@ def status(name: str, as_json: bool) -> None:
         say(f"{machine.name:8} {machine.state:7} {addresses}  {running or 'no processes'}")
     for cut_off in cuts:
         say(f"cut on network {cut_off.network}: packets from {cut_off.sender} to {cut_off.receiver} are lost")
+    if found.has_weak_isolation:
+        say(WEAK_ISOLATION)
 
 
 @lab.command("power-off")

@@ -11,7 +11,7 @@ PROBLEMS: Final[Messages] = {
         "this user cannot make the machine on which the resource type {type} would run",
         cause="With --lab, the type runs on a machine of a lab with its own network and processes. Only root can make "
         "such a machine, and control groups of version 2 must be mounted.",
-        remedy="run the command with sudo, or without --lab",
+        remedy="run the command with sudo and outside a container, or without --lab",
     ),
     "control_groups_missing": Message(
         "control groups of version 2 are not mounted, or not writable",
@@ -19,10 +19,10 @@ PROBLEMS: Final[Messages] = {
         remedy="mount control groups of version 2, or create the lab without namespaces: quorate lab up --loopback",
     ),
     "demo_without_namespaces": Message(
-        "the demo needs network namespaces, which this user cannot create",
-        cause="The demo cuts connections and moves addresses. Only root can do this, and control groups of version 2 "
-        "must be mounted.",
-        remedy="run the demo as root: sudo ./demo",
+        "the demo with services cannot start machines with systemd, because {reason}",
+        cause="Each machine needs its own namespaces, cgroup and disk. "
+        "An ordinary user or container cannot create them.",
+        remedy="run it with sudo on a Linux host or VM. To see a failover here, run: ./demo",
     ),
     "folder_is_no_lab": Message(
         "folder {folder} is not a lab, because it has no file {file}; nothing was deleted",
@@ -116,10 +116,15 @@ PROBLEMS: Final[Messages] = {
         cause="The demo or a benchmark waits for an effect of its last step. Perhaps the computer is too busy.",
         remedy="see the state of the cluster: quorate lab exec 1 -- quorate status",
     ),
+    "lab_user_without_name": Message(
+        "the user id {number} has no entry in /etc/passwd",
+        cause="A resource needs the name of the user that runs its program.",
+        remedy="add the user to the container, or start the container without --user",
+    ),
     "lab_without_namespaces": Message(
         "a lab without namespaces has no {missing}",
         cause="Without namespaces, all nodes share the networks and folders of this computer.",
-        remedy="create the lab as root: quorate lab up",
+        remedy="create the lab as root, on a host or in a privileged container: quorate lab up",
     ),
     "lab_needs_client": Message(
         "the client of a lab with virtual machines cannot be switched off or frozen",

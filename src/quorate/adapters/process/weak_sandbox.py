@@ -1,0 +1,103 @@
+"""A sandbox without namespaces or cgroups, for a lab in a container (decision 0307).
+
+Each program has a `subreaper` as its parent. The processes of the sandbox are the descendants of these subreapers.
+"""
+
+# ruff: noqa: D102 - methods that override another one are documented at the original method
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import signal
+
+from quorate.adapters.process.proc import children_of, start_time_ticks
+from quorate.adapters.process.process_helper import Helper, ends_soon
+from quorate.adapters.process.sandbox import ALL_PROCESSES, Sandbox
+from quorate.adapters.process.subreaper import STARTED
+from quorate.runtime.overriding import override
+
+
+class WeakSandbox(Sandbox):
+    """A running weak sandbox. Its first process has no children: its exit only tells the subreapers to kill."""
+
+    def __init__(self, helper: Helper, pid: int, first_input: int, first_output: int) -> None:
+        os.close(first_output)
+        status, status_end = os.pipe()
+        super().__init__(helper, pid, status_end, status)
+        self._first_input = first_input
+        self._is_ending = False
+        self._subreapers: dict[int, int] = {}
+        """The pidfd of each running subreaper, by pid."""
+
+    @property
+    @override
+    def is_empty(self) -> bool:
+        return not self._starting and not self._programs and not self._subreapers
+
+    @override
+    def contains(self, pid: int) -> bool:
+        return pid in self._processes()
+
+    @override
+    def send_signals(self, target: int, *signals: int) -> None:
+        with contextlib.ExitStack() as opened:
+            handles: dict[int, int] = {}
+            for pid in self._processes():
+                with contextlib.suppress(ProcessLookupError):
+                    if target in {ALL_PROCESSES, pid, -os.getpgid(pid)}:
+                        handles[pid] = os.pidfd_open(pid)
+                        opened.callback(os.close, handles[pid])
+            for pid in sorted(handles.keys() & self._processes()):  # another process may have got a pid meanwhile
+                with contextlib.suppress(ProcessLookupError, PermissionError):
+                    for number in signals:
+                        signal.pidfd_send_signal(handles[pid], number)  # noqa: TID251 - in this sandbox
+
+    def _processes(self) -> set[int]:
+        found: set[int] = set()
+        generation = set(self._subreapers)
+        while generation := set(children_of(generation)) - found:
+            found |= generation
+        return found
+
+    @override
+    def _read_status(self, line: str) -> None:
+        if not line.startswith(STARTED):
+            super()._read_status(line)
+            self._report_if_empty()
+            return
+        pid, ticks = map(int, line.split()[1:])
+        with contextlib.suppress(ProcessLookupError, FileNotFoundError):  # a short program has finished already
+            if start_time_ticks(pid) == ticks:
+                self._subreapers[pid] = os.pidfd_open(pid)
+                asyncio.get_running_loop().add_reader(self._subreapers[pid], self._subreaper_exited, pid)
+
+    def _subreaper_exited(self, pid: int) -> None:
+        self._status.drain()
+        handle = self._subreapers.pop(pid)
+        asyncio.get_running_loop().remove_reader(handle)
+        os.close(handle)
+        if self._is_ending:
+            self._end()
+        elif len(self._programs) > len(self._subreapers):  # it was killed, and the kernel has killed its program
+            self.kill()
+        self._report_if_empty()
+
+    @override
+    def _end(self) -> None:
+        """Report the end only when no subreaper is left. One that reports itself later starts no program."""
+        asyncio.get_running_loop().remove_reader(self._handle)
+        self._is_ending = True
+        self._status.drain()
+        if not self._subreapers:
+            os.close(self._first_input)
+            super()._end()
+
+    @override
+    def close(self) -> None:
+        super().close()
+        while self._subreapers:
+            pid, handle = next(iter(self._subreapers.items()))
+            ends_soon(handle)
+            self._subreaper_exited(pid)

@@ -1,0 +1,105 @@
+"""Every form of ./demo, as root, as a user without sudo, and in a container."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+from promises import check_nothing_lost, check_one_owner
+
+from quorate.lab.loopback import WEAK_ISOLATION
+from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.privileges import can_isolate_programs, can_use_namespaces
+
+pytestmark = pytest.mark.etcd
+CLONE = Path(__file__).parents[2]
+PLACES = ("here", "user", "container", "container-user")
+LAB = ".venv/bin/quorate lab"
+
+
+def run(place: str, script: str) -> tuple[int, str]:
+    """Run shell commands beside a sudo that refuses. Return the exit status and the screen. No lab may be left."""
+    with tempfile.TemporaryDirectory(prefix="q") as name:
+        folder = Path(name)
+        folder.chmod(0o1777)
+        (folder / "bin").mkdir()
+        (folder / "bin/sudo").write_text('#!/bin/sh\necho "sudo: a password is required" >&2\nexit 1\n')
+        (folder / "bin/sudo").chmod(0o755)
+        prefix = () if place == "here" else ("scripts/restricted", place)
+        whole = f"PATH={folder}/bin:$PATH; trap '{LAB} down' EXIT; {script}"
+        done = subprocess.run(
+            ("timeout", "900", *prefix, "bash", "-ec", whole),
+            cwd=CLONE,
+            env={**os.environ, FOLDER_ENVIRONMENT: str(folder / "lab")},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
+    screen = done.stdout
+    print(screen)
+    check_one_owner(re.findall(r"FAIL  .*(?:never|no process).*", screen))
+    check_nothing_lost(re.findall(r"FAIL  .*(?:still exists|has all [1-9]).*", screen))
+    assert "Traceback" not in screen
+    assert "sudo:" not in screen
+    assert screen.endswith("there was no lab demo\n")
+    return done.returncode, screen
+
+
+def test_demo_shows_a_failover_with_the_fewest_privileges() -> None:
+    """Other tests use the processors, too. So only the soak judges the lengths of the interruptions."""
+    _, screen = run("container" if can_use_namespaces() else "here", "./demo")
+    assert "Left out: the virtual IP and the network outage." in screen
+    assert (WEAK_ISOLATION in screen) == (can_use_namespaces() or not can_isolate_programs())
+    assert re.search(r"web runs on node[13], because node2 failed", screen)
+    assert re.search(r"service interrupted for \d+ ms \(node2 → node[13]\)", screen)
+    assert "PASS  two nodes never answered at the same time" in screen
+    assert not re.findall(r"FAIL  (?!interruption of).*", screen)
+
+
+@pytest.mark.soak
+@pytest.mark.root
+@pytest.mark.parametrize("place", PLACES)
+def test_demo_keeps_a_cluster_on_which_its_suggested_commands_work(place: str) -> None:
+    suggested = 'grep "^  .*quorate lab " <<<"$screen" | sed "s/^  sudo //"'
+    demo = 'screen=$(./demo --keep) || failed=1; echo "$screen"; [[ ! $failed ]]'
+    status, screen = run(place, f'{demo}; {LAB} status; {LAB} status --json; eval "$({suggested})"')
+    assert status == 0
+    assert "3 of 3 nodes up" in screen
+    assert ("Left out" in screen) == ("the switch is off" not in screen) == (place != "here")
+    is_weak = "container" in place
+    assert f'"weak_isolation": {json.dumps(is_weak)}' in screen
+    assert (WEAK_ISOLATION in screen.partition("All checks passed.")[2]) == is_weak
+
+
+@pytest.mark.soak
+@pytest.mark.root
+@pytest.mark.parametrize(
+    ("place", "options"),
+    [
+        *((place, "--two-nodes") for place in PLACES),
+        ("here", "--profile fast"),
+        pytest.param("here", "--services", marks=pytest.mark.needs("systemd", "ocf", "nginx", "postgresql", "nfs")),
+    ],
+)
+@pytest.mark.timeout(960)  # --services builds the package first
+def test_demo_passes_all_its_checks(place: str, options: str) -> None:
+    status, screen = run(place, f"./demo {options}")
+    assert status == 0
+    assert "All checks passed." in screen
+
+
+@pytest.mark.soak
+@pytest.mark.root
+@pytest.mark.parametrize("place", PLACES[1:])
+def test_demo_with_services_says_what_it_needs(place: str) -> None:
+    status, screen = run(place, "./demo --help; ./demo --services")
+    assert status != 0
+    assert "usage: ./demo" in screen
+    assert "cannot start machines with systemd, because" in screen
