@@ -455,7 +455,7 @@ async def test_standby_says_that_it_could_not_write_to_the_repository(tmp_path: 
     assert "cannot write to the repository" in node.backups.problem
 
 
-@pytest.mark.needs("postgresql")
+@pytest.mark.needs("pgbackrest")
 async def test_waiting_archiver_drops_wal_only_above_the_limit_of_its_queue(tmp_path: Path) -> None:
     node, names = Node(tmp_path), [f"00000002000000000000000{number}" for number in range(3)]
     (node.programs / "pgbackrest").unlink()  # the real one decides
