@@ -1,7 +1,8 @@
 """Get what the package contains besides Quorate and its libraries: Python and libpq from conda-forge, etcd from Debian.
 
-    python packaging/inputs.py etcd     print the path of the locked etcd, which is downloaded if necessary
-    python packaging/inputs.py renew    lock the newest versions, for the processor of this machine
+    packaging/python packaging/inputs.py etcd        print the path of the locked etcd, and download it if necessary
+    packaging/python packaging/inputs.py tool NAME   the same for the folder of a tool of the build or of the soak
+    packaging/python packaging/inputs.py renew       lock the newest versions, for the processor of this machine
 
 `locks/ARCHITECTURE.json` names each file with its hash. Debian deletes replaced files after some time: then renew.
 Files of Debian come from the mirror that apt uses, or from QUORATE_DEBIAN_MIRROR. They are kept in build/inputs.
@@ -9,12 +10,14 @@ Files of Debian come from the mirror that apt uses, or from QUORATE_DEBIAN_MIRRO
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import json
 import lzma
 import os
 import platform
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -26,6 +29,13 @@ from typing import Any, Final
 HERE: Final = Path(__file__).resolve().parent
 CACHE: Final = HERE.parent / "build/inputs"
 WANTED: Final = ("python=3.13", "libpq")
+SYSTEM: Final = f"linux-{platform.machine().removeprefix('x86_')}"
+TOOLS: Final = {
+    "binutils": (f"binutils_impl_{SYSTEM}", "zstd"),
+    "actionlint": ("actionlint",),
+    "glibc-of-rhel-9": (f"sysroot_{SYSTEM}=2.34", "libgcc"),
+}
+"""The packages of conda-forge for each tool. The build uses the first one, and the soak the others."""
 SUITE: Final = "testing"
 """The stable releases of Debian have no etcd from which the step to 3.6 is possible."""
 LIMIT_S: Final = 600
@@ -37,16 +47,16 @@ def run(*words: str | Path) -> str:
     try:
         done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=LIMIT_S)
     except FileNotFoundError:
-        sys.exit(f"{words[0]} is missing; install it, or build with --local")
+        sys.exit(f"{words[0]} is missing; the package can only be built on Debian")
     if done.returncode:
-        sys.exit(f"{' '.join(map(str, words))} has failed:\n{done.stdout[-2000:]}{done.stderr}")
+        sys.exit(f"{' '.join(map(str, words)):.200} has failed:\n{done.stdout[-2000:]}{done.stderr}")
     return done.stdout
 
 
 def lock() -> dict[str, Any]:
     """Return the locked inputs for the processor of this machine."""
     if not LOCK.exists():
-        sys.exit(f"{LOCK} is missing; run: .venv/bin/python packaging/inputs.py renew")
+        sys.exit(f"{LOCK} is missing; run: packaging/python packaging/inputs.py renew")
     found: dict[str, Any] = json.loads(LOCK.read_text())
     return found
 
@@ -55,8 +65,16 @@ def lock() -> dict[str, Any]:
 def _mirror() -> str:
     if named := os.environ.get("QUORATE_DEBIAN_MIRROR"):
         return named.rstrip("/") + "/"
-    found = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()
-    return found[0] if found else sys.exit("apt uses no mirror of Debian; name one in QUORATE_DEBIAN_MIRROR")
+    ask = ("apt-get", "indextargets", "--format", "$(REPO_URI)")
+    found = run(*ask, "Label: Debian").split()
+    if not found:  # apt knows no labels before its first update, as in a new container
+        named_sources = run(*ask, "--no-release-info", "Component: main").split()
+        found = [one for one in named_sources if one.endswith(("/debian/", "/debian.list/"))]
+    if found and found[0].startswith("mirror+file:"):  # as in Debian's images for clouds
+        found = re.findall(r"^http\S+", Path(found[0].partition(":")[2]).read_text(), re.MULTILINE)
+    if not found:
+        sys.exit("apt uses no mirror of Debian; name one in QUORATE_DEBIAN_MIRROR")
+    return found[0].rstrip("/") + "/"
 
 
 def _download(path: str) -> bytes:
@@ -64,7 +82,8 @@ def _download(path: str) -> bytes:
         with urllib.request.urlopen(_mirror() + path, timeout=60) as answer:  # noqa: S310 - the builder's mirror
             content: bytes = answer.read()
     except OSError as problem:
-        sys.exit(f"{_mirror()}{path}: {problem}\nif Debian has replaced it: python packaging/inputs.py renew")
+        remedy = "if Debian has replaced it, run: packaging/python packaging/inputs.py renew"
+        sys.exit(f"{_mirror()}{path}: {problem}\n{remedy}")
     return content
 
 
@@ -98,26 +117,41 @@ def copyright_of(module: dict[str, str]) -> bytes:
         return next(Path(folder).glob("usr/share/doc/*/copyright")).read_bytes()
 
 
-def _micromamba(prefix: Path, *words: str) -> str:
-    options = ("--root-prefix", str(CACHE / "conda"), "--override-channels", "--channel", "conda-forge")
-    return run("micromamba", "create", "--yes", "--quiet", "--prefix", prefix, *options, *words)
+def _conda_forge(*words: str | Path) -> str:
+    return run(HERE / "python", HERE / "conda_forge.py", *words)
 
 
 def conda_environment(prefix: Path, final_prefix: str, locked: list[dict[str, str]]) -> list[dict[str, Any]]:
     """Install the locked packages of conda-forge as they must be in `final_prefix`. Return their records."""
-    specs = (f"{one['name']}={one['version']}={one['build']}" for one in locked)
-    _micromamba(prefix, "--relocate-prefix", final_prefix, "--always-copy", "--no-pyc", *specs)
-    records = [json.loads(path.read_text()) for path in sorted(prefix.glob("conda-meta/*.json"))]
-    if {one["sha256"] for one in records} != {one["sha256"] for one in locked}:
-        sys.exit("the packages of conda-forge do not have the locked hashes; do not use this mirror")
-    return records
+    _conda_forge("install", prefix, final_prefix, json.dumps(locked))
+    return [json.loads(path.read_text()) for path in sorted(prefix.glob("conda-meta/*.json"))]
+
+
+def tool(name: str) -> Path:
+    """Return the folder of a locked tool. Install it if necessary."""
+    locked = lock()["tools"][name]
+    CACHE.mkdir(parents=True, exist_ok=True)
+    prefix = CACHE.resolve() / f"{name}-{hashlib.sha256(json.dumps(locked).encode()).hexdigest()[:8]}"
+    with prefix.with_suffix(".lock").open("w") as turn:
+        fcntl.flock(turn, fcntl.LOCK_EX)
+        if not (prefix / "complete").exists():
+            shutil.rmtree(prefix, ignore_errors=True)
+            conda_environment(prefix, str(prefix), locked)
+            (prefix / "complete").touch()
+    return prefix
 
 
 def newest_of_conda(*wanted: str) -> list[dict[str, str]]:
     """Return the lock for these packages of conda-forge, and for all that they need."""
-    plan = _micromamba(CACHE / "plan", "--dry-run", "--json", *wanted)
-    packages = sorted(json.loads(plan)["actions"]["LINK"], key=lambda one: one["name"])
-    return [{key: one[key] for key in ("name", "version", "build", "sha256")} for one in packages]
+    locked: list[dict[str, str]] = json.loads(_conda_forge("newest", *wanted))
+    return locked
+
+
+def newest_tools() -> dict[str, list[dict[str, str]]]:
+    """Return the lock for the tools. The build links nothing, so it needs no files for a linker, which are large."""
+    tools = {name: newest_of_conda(*wanted) for name, wanted in TOOLS.items()}
+    tools["binutils"] = [one for one in tools["binutils"] if not one["name"].startswith(("sysroot", "kernel-headers"))]
+    return tools
 
 
 def debian_packages(suite: str) -> list[dict[str, str]]:
@@ -144,6 +178,7 @@ def renew() -> dict[str, object]:
         "conda": newest_of_conda(*WANTED),
         "etcd": {"version": etcd["Version"], "file": etcd["Filename"], "sha256": etcd["SHA256"]},
         "modules_of_etcd": modules,
+        "tools": newest_tools(),
     }
 
 
@@ -152,6 +187,8 @@ def main() -> None:
     match sys.argv[1:]:
         case ["etcd"]:
             sys.stdout.write(f"{etcd_files() / 'usr/bin/etcd'}\n")
+        case ["tool", name] if name in TOOLS:
+            sys.stdout.write(f"{tool(name)}\n")
         case ["renew"]:
             LOCK.write_text(json.dumps(renew(), indent=1) + "\n")
         case _:

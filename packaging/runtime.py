@@ -76,13 +76,14 @@ def add_conda(folder: Path, prefix: Path) -> list[Component]:
     shutil.copy(prefix / "lib/libpq.so.5", folder / "lib")
     used = {f"bin/{library.name}", "lib/libpq.so.5"}
     programs = [folder / "bin/python", *(folder / "lib").rglob("*.so*")]
+    binutils = inputs.tool("binutils") / f"bin/{platform.machine()}-conda-linux-gnu"
     for program in programs:  # the list grows
-        for name in re.findall(r"\(NEEDED\).*\[(.*)\]", run("readelf", "--dynamic", program)):
+        for name in re.findall(r"\(NEEDED\).*\[(.*)\]", run(f"{binutils}-readelf", "--dynamic", program)):
             # The machine's own libgcc is newer than these programs need, and the C library loads it, too.
             if f"lib/{name}" not in used and (prefix / "lib" / name).exists() and not name.startswith("libgcc_s"):
                 used.add(f"lib/{name}")
                 programs.append(Path(shutil.copy(prefix / "lib" / name, folder / "lib")))
-    run("strip", "--strip-unneeded", *programs)
+    run(f"{binutils}-strip", "--strip-unneeded", *programs)
     for program in programs[1:]:
         program.chmod(0o644)
     for link, target in LINKS.items():

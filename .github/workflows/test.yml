@@ -60,9 +60,6 @@ jobs:
     steps:
       - *git
       - *checkout
-      - name: Install micromamba, with which the set-up gets actionlint
-        if: matrix.part == 'habits'
-        uses: mamba-org/setup-micromamba@v2
       - run: ./test --strict --soak "$PART"
         env:
           PART: ${{ matrix.part }}

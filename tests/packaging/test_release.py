@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.built_packages import ROOT, output_of
+from real_nodes.built_packages import ROOT, locked_tool, output_of
 
 from quorate.model.versions import VERSION
 
@@ -105,11 +105,10 @@ def test_every_component_is_listed_and_has_its_licence(release: Path, program: P
             assert (program / "licences" / name).exists() or (program / "licences/etcd" / name).exists()
 
 
-def test_files_run_with_the_c_library_of_rhel_9_and_with_their_own_libpq(program: Path, tmp_path: Path) -> None:
-    options = f"--root-prefix {ROOT}/build/inputs/conda --override-channels --channel conda-forge"
-    shell(f"micromamba create -qy --prefix {tmp_path}/old {options} sysroot_linux-64=2.34 libgcc")
-    (loader,) = (tmp_path / "old").glob("*/sysroot/lib64/ld-linux-x86-64.so.2")
-    old = (loader, "--library-path", f"{loader.parent}:{tmp_path}/old/lib")
+def test_files_run_with_the_c_library_of_rhel_9_and_with_their_own_libpq(program: Path) -> None:
+    system = locked_tool("glibc-of-rhel-9")
+    (loader,) = system.glob("*/sysroot/lib64/ld-linux-x86-64.so.2")
+    old = (loader, "--library-path", f"{loader.parent}:{system}/lib")
     assert "etcd Version" in output_of(*old, program / "bin/etcd", "--version")
     loaded = set(
         re.findall(r"/\S+/(?:libc|libpq|libssl)\.so\S*", output_of(*old, program / "bin/python", "-Ic", TRIAL))

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import sys
 from pathlib import Path
 from typing import Final
 
 import pytest
+from real_nodes.built_packages import locked_tool
 
 ROOT: Final = Path(__file__).parents[2]
 
@@ -16,8 +16,7 @@ pytestmark = pytest.mark.soak
 
 
 def test_workflow_of_hosted_ci_has_no_fault() -> None:
-    actionlint = shutil.which("actionlint", path=ROOT / ".venv/actionlint/bin") or shutil.which("actionlint")
-    assert actionlint, "install actionlint; or install micromamba, and run: scripts/setup soak"
+    actionlint = locked_tool("actionlint") / "bin/actionlint"
     done = subprocess.run((actionlint,), cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 

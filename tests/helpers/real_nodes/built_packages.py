@@ -23,6 +23,11 @@ def bundled_etcd() -> Path:
     return Path(output_of(sys.executable, ROOT / "packaging/inputs.py", "etcd"))
 
 
+def locked_tool(name: str) -> Path:
+    """Return the folder of a tool that `packaging/locks` names."""
+    return Path(output_of(sys.executable, ROOT / "packaging/inputs.py", "tool", name))
+
+
 def output_of(*words: str | Path, limit_s: float = 900.0) -> str:
     """Run a program on this computer, and return its output. Fail if the program fails."""
     done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=limit_s)
