@@ -1,6 +1,7 @@
 """Run the benchmarks one after the other, print all figures in one table, and compare them with the last kept run.
 
     bench/all [--quick] [--keep] [--stale] [BENCHMARK ...]
+    bench/all --smallest [BENCHMARK ...]
 
 The exit status is 1 if a benchmark failed, or if a figure got clearly worse. A target that is missed as before does not
 change the exit status; the table shows it. Neither does a benchmark that is left out, because its program is missing.
@@ -27,7 +28,7 @@ from runner.soak import has_this_product
 import comparison
 import curves
 from comparison import Run
-from figures import LEFT_OUT, MISSED, REPORT, Figure
+from figures import LEFT_OUT, MISSED, REPORT, SMALLEST, Figure
 from quorate.lab.cluster_start import idle_cores
 from quorate.model.base import Damaged, decode
 from quorate.output.render import plain_lines
@@ -115,6 +116,8 @@ def main() -> int:
     """Run the chosen benchmarks. Return 1 if one failed, or if a figure got clearly worse."""
     options = arguments()
     chosen = [one for one in BENCHMARKS if one.name in options.benchmarks or not options.benchmarks]
+    if options.smallest:
+        return try_smallest(chosen)
     commands = {command: one.limit_min for one in chosen for command in one.commands(quick=options.quick)}
     figures, failures, left_out = dict[str, list[Figure]](), dict[str, str](), dict[str, str]()
     stolen = dict[str, float]()
@@ -136,9 +139,7 @@ def main() -> int:
         if options.keep:
             print("Such figures cannot be kept. Wait until the machine is quiet, or leave out --keep.", file=sys.stderr)
             return 2
-    # A background shell lets its programs ignore SIGINT. With a handler here, the benchmarks react to the signal.
-    for ending in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(ending, interrupt_once)
+    handle_signals()
     for number, (command, limit_min) in enumerate(commands.items(), 1):
         print(f"{number:>2}/{len(commands)}  {command} (at most {limit_min:g} min) ...", end=" ", flush=True)
         began_s, times = time.monotonic(), PROCESSOR_TIMES.read_text()
@@ -172,6 +173,23 @@ def main() -> int:
     return int(bool(failures) or any(one.is_clearly_worse for one in compared))
 
 
+def try_smallest(chosen: Iterable[Benchmark]) -> int:
+    """Run each benchmark in its smallest size, and print the names of its figures. Return 1 if one failed."""
+    os.environ[SMALLEST] = "yes"
+    handle_signals()
+    status = 0
+    for one in chosen:
+        options = ("--profile", "default") if one.profiles else ()  # the profile `fast` needs an idle machine
+        try:
+            figures, problem = run(FOLDER / f"{one.name}.py", options, 60 * one.limit_min)
+        except KeyboardInterrupt:
+            return 1
+        problem = problem or ("" if figures else "reports no figure")
+        print(f"{one.name}: {problem or 'works'}", *(figure.name for figure in figures), sep="\n  ", flush=True)
+        status |= bool(problem) and not problem.startswith(LEFT_OUT)
+    return status
+
+
 def kept_commands(kept: Iterable[Run], machine: str, counts: Callable[[str], bool]) -> set[str]:
     """Return the benchmarks that need not run again. `counts` says if the figures of a commit are still valid."""
     return {command for one in kept if one.machine == machine and counts(one.commit) for command in one.figures}
@@ -182,6 +200,12 @@ def stolen_percent(before: str, after: str) -> float:
     ticks = (int(last) - int(first) for first, last in zip(before.split()[1:9], after.split()[1:9], strict=True))
     user, nice, system, _, _, interrupts, soft_interrupts, stolen = ticks
     return round(100 * stolen / max(1, user + nice + system + interrupts + soft_interrupts + stolen), 1)
+
+
+def handle_signals() -> None:
+    """Let the benchmarks react to SIGINT. Without a handler here, they ignore it under a background shell."""
+    for ending in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(ending, interrupt_once)
 
 
 def interrupt_once(*_: object) -> None:
@@ -201,7 +225,10 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--quick", action="store_true", help="run the short version of each benchmark that has one")
     parser.add_argument("--keep", action="store_true", help="keep the figures in bench/results/ for later comparisons")
     parser.add_argument("--stale", action="store_true", help="leave out what has kept figures for this product")
+    parser.add_argument("--smallest", action="store_true", help="only check that each benchmark works")
     options = parser.parse_args()
+    if options.smallest and (options.quick or options.keep or options.stale):
+        parser.error("--smallest measures nothing; leave out --quick, --keep and --stale")
     if unknown := [name for name in options.benchmarks if name not in names]:
         parser.error(f"there is no benchmark {', '.join(unknown)}; choose from {', '.join(names)}")
     return options

@@ -18,9 +18,9 @@ from quorate.start import PATHS
 sys.path.insert(0, str(Path(__file__).parents[1] / "tests" / "helpers"))
 from in_memory.command_line import command_line
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 
-ROUNDS = 15
+ROUNDS = sized(15, 1)
 LIMIT, ORDINARY_LIMIT = 4.0, 8.0
 """How many times longer than `python -c pass` a status command may take, and every other ordinary command."""
 ORDINARY = (

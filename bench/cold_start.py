@@ -17,7 +17,7 @@ import argparse
 import sys
 import time
 
-from figures import exit_status, report_runs
+from figures import exit_status, report_runs, sized
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
@@ -93,7 +93,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     options = parser.parse_args()
     prefer_own_programs()
     profile = options.profile

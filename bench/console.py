@@ -23,17 +23,18 @@ sys.path.insert(0, str(Path(__file__).parents[1] / "tests" / "helpers"))
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import begin_session, hash_of, new_session
 from quorate.control.groups.group import group_offline, group_online
 from quorate.web.signing_in import COOKIE
 from quorate.wire.console_connection import session_text
 
-NODES, GROUPS, READERS = 64, 1000, 50
+NODES, GROUPS, READERS = sized((64, 1000, 50), (3, 15, 2))
 FIRST_BYTE_MS, COMPLETE_MS, VISIBLE_MS, MEMORY_MB, IDLE_PERCENT, READERS_PERCENT = 150, 1000, 100, 60, 0.5, 10
 SESSION = "a session of this benchmark"
-IDLE_S, READ_S = 10.0, 60.0
+IDLE_S, READ_S = sized((10.0, 60.0), (0.5, 1.0))
+LIMIT_S = 60.0
 
 
 def cpu_s(pid: int) -> float:
@@ -166,7 +167,7 @@ async def change_ms(world: NodeInMemory, http: httpx2.AsyncClient, lines: AsyncI
         await run(world, lambda view, context, name=name: group_offline(view, name, context))  # type: ignore[misc]
         while await anext(lines) != "event: changed":
             pass
-        async with asyncio.timeout(READ_S):
+        async with asyncio.timeout(LIMIT_S):
             while f"stopped {name}" not in (await http.get("/")).text:  # among the latest changes
                 pass
         times.append(1000 * (time.perf_counter() - began_s))

@@ -17,7 +17,7 @@ import time
 from collections.abc import Iterator
 from functools import partial
 
-from figures import exit_status, report, report_runs
+from figures import exit_status, report, report_runs, sized
 from keepalived import SETTINGS
 from other_clusters import NODES, machines, outage_ms, require, run, start
 from placement_speed import World
@@ -60,7 +60,7 @@ def measure_decisions() -> None:
     """Report the decisions for 64 nodes. Those about ordinary groups are the target."""
     gc.disable()
     medians = (
-        [statistics.median(step) for step in zip(*(decision_times_ms(*size) for _ in range(9)), strict=True)]
+        [statistics.median(step) for step in zip(*(decision_times_ms(*size) for _ in range(sized(9, 1))), strict=True)]
         for size in ((640, 1), (10, ALL_COPIES))
     )
     for step, ordinary, copied in zip(("placement", "check", "loss of a node"), *medians, strict=True):
@@ -135,7 +135,7 @@ def measure_keepalived(scenario: Scenario, runs: int) -> None:
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--runs", type=int, default=sized(10, 1))
     runs = parser.parse_args().runs
     measure_decisions()
     require("HAProxy", ("haproxy",), "haproxy")

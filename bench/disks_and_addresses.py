@@ -22,7 +22,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from figures import exit_status, report, report_runs
+from figures import exit_status, report, report_runs, sized
 from quorate.adapters import file_systems
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
@@ -70,8 +70,8 @@ with open_cluster() as cluster:
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--addresses", type=int, default=500)
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--addresses", type=int, default=sized(500, 2))
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     chosen = parser.parse_args()
     for kind in KINDS:
         for how in ("release", "cut"):

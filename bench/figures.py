@@ -10,12 +10,14 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
-from typing import Final
+from typing import Final, TypeVar
 
 from quorate.model.base import Value, encode
 
 REPORT: Final = "QUORATE_BENCH_REPORT"
 """The environment variable with the name of the file to which every figure is added, one JSON object in each line."""
+SMALLEST: Final = "QUORATE_BENCH_SMALLEST"
+"""The environment variable with which `bench/all --smallest` chooses the sizes."""
 MISSED: Final = 3
 """The exit status of a benchmark that has measured everything, but misses a target."""
 LEFT_OUT: Final = "left out: "
@@ -27,6 +29,12 @@ The worst of a few runs varies more than their median.
 """
 
 _missed = list[str]()
+_Size = TypeVar("_Size")
+
+
+def sized(usual: _Size, smallest: _Size) -> _Size:
+    """Return a count or a duration. The smallest one only shows that the benchmark works."""
+    return smallest if os.environ.get(SMALLEST) else usual
 
 
 class Figure(Value, frozen=True, kw_only=True):

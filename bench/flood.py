@@ -23,7 +23,7 @@ from statistics import median
 from real_nodes.overload import NodeLogs
 
 import many_groups
-from figures import exit_status, report, report_runs
+from figures import exit_status, report, report_runs, sized
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
@@ -32,7 +32,7 @@ from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_pr
 LAB = "flood"
 SLOWDOWN = 1.2
 LIMIT_S = 120.0
-LEAD_S = 8.0
+LEAD_S = sized(8.0, 2.0)
 """The time before each power loss, in which the flood reaches its full strength."""
 
 VIEWER = """
@@ -132,8 +132,8 @@ def measure(scenario: Scenario, groups: int, runs: int, profile: str) -> None:
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--runs", type=int, default=3)
-    parser.add_argument("--groups", type=int, default=100)
+    parser.add_argument("--runs", type=int, default=sized(3, 1))
+    parser.add_argument("--groups", type=int, default=sized(100, 3))
     parser.add_argument("--profile", choices=("default", "fast"), default="default")
     chosen = parser.parse_args()
     prefer_own_programs()

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.adapters.kernel.packet_filter import AddressGuard
 from quorate.adapters.process import kernel
 from quorate.runtime.own_programs import python_module
@@ -34,7 +34,7 @@ from quorate.wire.host_channel import (
     report_decoder,
 )
 
-ROUNDS = 30
+ROUNDS = sized(30, 2)
 CLONE_NEWNET = 0x4000_0000
 
 

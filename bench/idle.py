@@ -17,7 +17,7 @@ from pathlib import Path
 
 import bare_heartbeats
 import many_groups
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.adapters.process.proc import stat_fields
 from quorate.core.authority.timings import PROFILES
 from quorate.lab.backends import processes_by_role
@@ -28,6 +28,7 @@ from quorate.lab.scenario import Scenario, prefer_own_programs
 LAB = "idle"
 NODES = {"node1": "coordinator", "node2": "owner of a group", "node3": "idle"}
 PROCESSOR_PERCENT = {"default": 4, "fast": 10}
+CALMING_S = sized(10.0, 1.0)
 GROUPS_PERCENT = 5
 """How much more processor time a node may use if the cluster has many groups."""
 
@@ -83,9 +84,9 @@ def processor_percents(parts: Mapping[str, list[int]], seconds: float) -> dict[s
 def main() -> None:
     """Start three nodes, and measure each of them: the coordinator, the owner of a group, and an idle node."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--seconds", type=float, default=20.0)
+    parser.add_argument("--seconds", type=float, default=sized(20.0, 1.0))
     parser.add_argument("--profile", choices=("fast", "default"), default="default")
-    parser.add_argument("--groups", type=int, default=500)
+    parser.add_argument("--groups", type=int, default=sized(500, 3))
     options = parser.parse_args()
     prefer_own_programs()
     folder = default_folder(LAB)
@@ -95,7 +96,7 @@ def main() -> None:
         scenario = Scenario(Lab.make(LAB, 3, options.profile, namespaces=True), lambda _: None)
         scenario.bring_up()
         scenario.make_group()
-        time.sleep(10.0)
+        time.sleep(CALMING_S)
         profile, roles = options.profile, processes_by_role(processes(scenario, "node3")[0])
         percent = processor_percents({**roles, **{n: processes(scenario, n)[0] for n in NODES}}, options.seconds)
         for role in ("etcd", "sentinel", "service"):
@@ -114,7 +115,7 @@ def main() -> None:
             return
         many_groups.create(scenario, options.groups)
         many_groups.start(scenario, options.groups)
-        time.sleep(10.0)
+        time.sleep(CALMING_S)
         with_groups = processor_percents({node: processes(scenario, node)[0] for node in NODES}, options.seconds)
         for node, what in NODES.items():
             more = with_groups[node] - percent[node]

@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from figures import report_runs
+from figures import report_runs, sized
 from other_clusters import NODES, machines, outage_ms, require, run, start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
@@ -74,7 +74,7 @@ def measure(scenario: Scenario, fault: Callable[[str], object]) -> float:
 def main() -> None:
     """Measure each kind of fault."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     options = parser.parse_args()
     require("keepalived", ("keepalived",), "keepalived")
     with machines(LAB) as scenario:

@@ -12,7 +12,7 @@ import argparse
 import sys
 import time
 
-from figures import exit_status, report, report_runs
+from figures import exit_status, report, report_runs, sized
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import LabError, default_folder
@@ -75,7 +75,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     options = parser.parse_args()
     prefer_own_programs()
     for name, owner in (("owner of the group loses power", True), ("the other node loses power", False)):

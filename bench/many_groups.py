@@ -15,7 +15,7 @@ import sys
 import time
 from statistics import median
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.cluster_start import wait_for_processors
@@ -64,9 +64,9 @@ send([ChangeRequest(path=f"/v1/groups/g{{name}}/move", body=dict(to="node2")) fo
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--groups", type=int, default=500)
+    parser.add_argument("--groups", type=int, default=sized(500, 3))
     parser.add_argument("--profile", default="fast")
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 2))
     chosen = parser.parse_args()
     folder = default_folder(LAB)
     if folder.exists():

@@ -17,7 +17,7 @@ from simulator.node import SimNode
 from simulator.options import Options
 from simulator.world import World
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.core.authority.timings import PROFILES
 
 LOOK_S = 0.005
@@ -83,7 +83,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--nodes", type=int, default=64)
+    parser.add_argument("--nodes", type=int, default=sized(64, 3))
     options = parser.parse_args()
     timings = PROFILES[options.profile]
     world = World(Options(seed=1, nodes=options.nodes, groups=8, timings=timings, quiet_after_s=1e6, end_s=1e6))

@@ -20,13 +20,13 @@ sys.path.insert(0, str(Path(__file__).parents[1] / "tests" / "helpers"))
 from in_memory.node_in_memory import faces_world, issue_client_certificate
 
 from console import GROUPS, NODES, fill
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.core.network.paths import PathState
 from quorate.node.config.paths import FilePaths
 
-ANSWERS, INTERVAL_S = 20, 15.0
+ANSWERS, INTERVAL_S = sized(20, 2), 15.0
 ANSWER_MS, PERCENT = 200, 1.0
 
 

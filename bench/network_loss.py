@@ -17,7 +17,7 @@ from pathlib import Path
 
 from real_nodes import store_prober
 
-from figures import exit_status, report_runs
+from figures import exit_status, report_runs, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
@@ -54,7 +54,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=6)
+    parser.add_argument("--runs", type=int, default=sized(6, 1))
     options = parser.parse_args()
     prefer_own_programs()
     folder = default_folder(LAB)

@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable
 from statistics import median
 
-from figures import exit_status, report, report_runs
+from figures import exit_status, report, report_runs, sized
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
@@ -183,7 +183,7 @@ def main() -> None:
     """Run the chosen measurements."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--only", default="power,leader,cut,move,crash,service,network")
     options = parser.parse_args()
     prefer_own_programs()

@@ -28,7 +28,7 @@ from pathlib import Path
 from real_nodes.overload import NodeLogs, busy_programs
 from real_nodes.process_watch import in_background
 
-from figures import CHANCE_OF_WORST, exit_status, report
+from figures import CHANCE_OF_WORST, exit_status, report, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
@@ -136,12 +136,17 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
 def main() -> None:
     """Run the chosen measurements."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--nodes", default="3,1", help="numbers of nodes of the clusters to measure, each 1 to 5")
+    parser.add_argument(
+        "--nodes", default=sized("3,1", "1"), help="numbers of nodes of the clusters to measure, each 1 to 5"
+    )
     parser.add_argument("--profile", choices=("fast", "default"), default="default")
     parser.add_argument(
-        "--seconds", type=float, default=60.0, help=f"duration of the load in seconds, at most {SECONDS_MOST:.0f}"
+        "--seconds",
+        type=float,
+        default=sized(60.0, 1.0),
+        help=f"duration of the load in seconds, at most {SECONDS_MOST:.0f}",
     )
-    parser.add_argument("--loops", type=int, default=18, help=f"number of busy loops, at most {LOOPS_MOST}")
+    parser.add_argument("--loops", type=int, default=sized(18, 1), help=f"number of busy loops, at most {LOOPS_MOST}")
     options = parser.parse_args()
     sizes = options.nodes.split(",")
     problems = []

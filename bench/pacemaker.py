@@ -31,7 +31,7 @@ from typing import Final
 
 import idle
 import writes
-from figures import report, report_runs
+from figures import report, report_runs, sized
 from other_clusters import LIMIT_S, NODES, first_answer_ms, machines, outage_ms, require, run, start
 from quorate.lab import backends
 from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_FOLDER, SHARED_POINT
@@ -317,10 +317,10 @@ def write_on_node(count: int) -> None:
 def main() -> None:
     """Run all measurements on one cluster."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=20.0)
-    parser.add_argument("--writes", type=int, default=400)
-    parser.add_argument("--groups", type=int, default=500)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
+    parser.add_argument("--seconds", type=float, default=sized(20.0, 1.0))
+    parser.add_argument("--writes", type=int, default=sized(400, 5))
+    parser.add_argument("--groups", type=int, default=sized(500, 3))
     parser.add_argument("--silences")
     options = parser.parse_args()
     require("Pacemaker", ("pacemakerd", "crm_mon", "corosync"), "pacemaker pacemaker-cli-utils corosync")

@@ -16,6 +16,7 @@ from typing import Final
 
 from servers.postgresql_programs import PROGRAMS
 
+from figures import sized
 from other_clusters import LIMIT_S, NODES, machines, pause_at_random, require, run, start
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import Scenario
@@ -114,7 +115,7 @@ def main() -> None:
     """Run the chosen measurements."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=PROFILES, default="default")
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--only", default="move,crash,power,reader")
     options = parser.parse_args()
     require("Patroni", ("patroni", f"{PROGRAMS}/postgres"), "patroni python3-etcd postgresql")

@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Sequence
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
@@ -29,7 +29,7 @@ from quorate.model.resources.workload import (
 )
 from quorate.node.service.decisions.coordinator import Coordinator
 
-NODES, GROUPS, FACTS = 64, 10_000, 200
+NODES, GROUPS, FACTS = 64, sized(10_000, 128), sized(200, 2)
 PLACEMENT_S, LOSS_S, FACT_S = 1.5, 0.150, 0.002
 
 

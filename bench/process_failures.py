@@ -33,7 +33,7 @@ from typing import Final
 
 from real_nodes.process_watch import ProcessWatch
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab, clear
@@ -211,7 +211,9 @@ def main() -> int:
     parser.add_argument(
         "--only", default="", help="run only tests with this text in their name, for example 'stop etcd'"
     )
-    parser.add_argument("--count", type=int, default=0, help="run at most N tests, spread evenly over all; 0 means all")
+    parser.add_argument(
+        "--count", type=int, default=sized(0, 1), help="run at most N tests, spread evenly over all; 0 means all"
+    )
     parser.add_argument("--two-nodes", action="store_true", help="use two nodes and a quorum storage")
     parser.add_argument("--keep", action="store_true", help="do not delete the lab at the end")
     options = parser.parse_args()

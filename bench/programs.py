@@ -22,7 +22,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.scenario import Scenario
@@ -40,8 +40,8 @@ TARGETS = {
     "additional time of a call": (10.0, "ms"),
     "processor time for 1,000 running programs": (10.0, "% of a core"),
 }
-MONITORED = 1000
-MONITORED_S = 20.0
+MONITORED = sized(1000, 3)
+MONITORED_S = sized(20.0, 0.5)
 
 MEASURE = """
 import asyncio, json, os, statistics, subprocess, sys, time
@@ -98,7 +98,7 @@ asyncio.run(main(int(sys.argv[1])))
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--programs", type=int, default=500)
+    parser.add_argument("--programs", type=int, default=sized(500, 3))
     parser.add_argument("--profile", default="fast")
     chosen = parser.parse_args()
     folder = default_folder(LAB)

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from real_nodes.silences import listed
 from real_nodes.under_watch import PREFERRED_NODE, Cluster
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from other_clusters import NODES
 from quorate.lab import outages
 from quorate.lab.probes.probing import probing
@@ -94,7 +94,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", default="default")
-    parser.add_argument("--only", default="")
+    parser.add_argument("--only", default=sized("", "drill crash,killed sentinel"))
     options = parser.parse_args()
     prefer_own_programs()
     with new_cluster(options.profile, systemd=True) as cluster:

@@ -24,7 +24,7 @@ from typing import Final
 from real_nodes import database_prober
 from servers.postgresql_programs import PROGRAMS
 
-from figures import exit_status, report, report_runs
+from figures import exit_status, report, report_runs, sized
 from other_clusters import start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
@@ -234,7 +234,7 @@ def main() -> None:
     """Run the chosen measurements."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="default")
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--only", default="move,crash,power,reader,pgbouncer,access")
     options = parser.parse_args()
     prefer_own_programs()

@@ -18,7 +18,7 @@ from collections import defaultdict
 
 from real_nodes.replicated_disks import FAILURES, written_disk
 
-from figures import LEFT_OUT, exit_status, report, report_runs
+from figures import LEFT_OUT, exit_status, report, report_runs, sized
 from quorate.core.authority.timings import WIDE
 
 KINDS = sorted(FAILURES.keys() - {"move"})
@@ -28,7 +28,7 @@ TAKEOVER_TARGET_S = WIDE.takeover_bound_s + 2.0
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--failures", type=int, default=len(KINDS))
+    parser.add_argument("--failures", type=int, default=sized(len(KINDS), 1))
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
     parser.add_argument("--only", choices=[kind.replace(" ", "-") for kind in KINDS], help="cause only this failure")
     options = parser.parse_args()

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from figures import exit_status, report_runs
+from figures import exit_status, report_runs, sized
 from quorate.lab import backends, failover_phases, outages
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
@@ -128,7 +128,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--grace-s", type=int, default=5)
     options = parser.parse_args()
     prefer_own_programs()

@@ -18,8 +18,8 @@ from real_nodes.silences import open_connection, processes
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, until
 
 import many_groups
-from figures import exit_status, report
-from other_clusters import NODES, first_answer_ms
+from figures import exit_status, report, sized
+from other_clusters import LIMIT_S, NODES, first_answer_ms
 from quorate.files.control_groups import folder_of_process, is_frozen
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
@@ -27,7 +27,7 @@ from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
 
 LAB = "bench-silences"
-LONG_LEASE_S, STALL_S = 35, 30
+LONG_LEASE_S, STALL_S = sized((35, 30), (6, 2))
 
 
 @contextlib.contextmanager
@@ -95,7 +95,7 @@ def long_lease(cluster: Cluster) -> None:
     stalled = len(cluster.owners_since(began_s))
     report(f"a node stands still for {STALL_S} s, with a lease of {LONG_LEASE_S} s", stalled, "groups moved", 0)
     scenario.cli(1, "cluster", "set", "lease_ms=0")
-    until("the leases are short again", lambda: max(left_s()) <= cluster.timings.lease_s, 2 * LONG_LEASE_S)
+    until("the leases are short again", lambda: max(left_s()) <= cluster.timings.lease_s, LIMIT_S)
     time.sleep(3.0)
     changed = len(cluster.owners_since(began_s)) - stalled
     report(f"from {lab.plan.profile} to a lease of {LONG_LEASE_S} s and back", changed, "groups stopped or moved", 0)
@@ -105,8 +105,8 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", default="default")
-    parser.add_argument("--seconds", default="2,10,50")
-    parser.add_argument("--programs", type=int, default=500)
+    parser.add_argument("--seconds", default=sized("2,10,50", "2"))
+    parser.add_argument("--programs", type=int, default=sized(500, 3))
     options = parser.parse_args()
     prefer_own_programs()
     with new_cluster(options.profile) as cluster:

@@ -14,12 +14,12 @@ from simulator.options import Options
 from simulator.random_cluster import draw
 from simulator.run import run
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.core.authority.timings import PROFILES
 
 NODES = 5
-SEEDS = range(8)
-QUIET_S = 30.0
+SEEDS = range(sized(8, 1))
+QUIET_S = sized(30.0, 5.0)
 TARGET = 20
 UNIT = "simulated s per s"
 

@@ -21,7 +21,7 @@ from typing import Any
 from real_nodes.overload import NodeLogs
 
 import idle
-from figures import exit_status, report, report_runs
+from figures import exit_status, report, report_runs, sized
 from other_clusters import LIMIT_S, outage_ms
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab.backends import processes_by_role
@@ -32,7 +32,7 @@ from quorate.lab.scenario import GROUP, PROGRAM, Scenario, prefer_own_programs
 
 LAB = "sizes"
 TARGET_NODES, TARGET_MS = 12, 3000.0
-CALMING_S = 3.0
+CALMING_S = sized(3.0, 0.5)
 """Seconds after which a node that has started has loaded all its code."""
 
 
@@ -131,9 +131,11 @@ def measure(nodes: int, runs: int | None, seconds: float) -> float:
 def main() -> None:
     """Measure the chosen sizes."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--nodes", default="3,4,8,12,24")
-    parser.add_argument("--runs", type=int, help=f"default: 10 with {TARGET_NODES} nodes, otherwise 5")
-    parser.add_argument("--seconds", type=float, default=20.0)
+    parser.add_argument("--nodes", default=sized("3,4,8,12,24", "3"))
+    parser.add_argument(
+        "--runs", type=int, default=sized(None, 1), help=f"default: 10 with {TARGET_NODES} nodes, otherwise 5"
+    )
+    parser.add_argument("--seconds", type=float, default=sized(20.0, 1.0))
     options = parser.parse_args()
     sizes = options.nodes.split(",")
     if not all(size.isdecimal() and 3 <= int(size) <= MAX_NODES for size in sizes):

@@ -22,9 +22,9 @@ from quorate.model.records import Put
 sys.path.insert(0, str(Path(__file__).parents[1] / "tests" / "helpers"))
 from servers.etcd_members import EtcdMembers, running_members
 
-from figures import CHANCE_OF_WORST, exit_status, report
+from figures import CHANCE_OF_WORST, exit_status, report, sized
 
-ROUNDS = 400
+ROUNDS = sized(400, 10)
 TARGETS_MS = {"read": 1.2, "write": 1.7, "write to watch": 2.0}
 
 

@@ -23,7 +23,7 @@ from simulator.options import Options
 from simulator.stories.storage_stories import holder
 from simulator.world import World
 
-from figures import exit_status, report, report_runs
+from figures import exit_status, report, report_runs, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, clear
@@ -35,7 +35,7 @@ from server_start import server_start_ms
 
 LAB = "bench-two"
 SIM_START_S = 0.06
-NFS_LEASE_S = 90.0
+NFS_LEASE_S = sized(90.0, 5.0)
 
 
 def real(profile: str, runs: int) -> tuple[list[float], int]:
@@ -103,7 +103,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=sized(5, 1))
     parser.add_argument("--simulated-only", action="store_true")
     options = parser.parse_args()
     prefer_own_programs()
@@ -113,11 +113,11 @@ def main() -> None:
         values, both = real(profile, options.runs)
         report_runs(f"{name}, lock released [{profile}]", values, "ms", 1400 if is_fast else None)
         report(f"{name}, answered by two nodes at the same time [{profile}]", both, "probes", 0)
-    watched = simulated(profile, 40, storage="claim")
+    watched = simulated(profile, sized(40, 4), storage="claim")
     report_runs(f"{name}, shared device, simulated [{profile}]", watched, "ms", 2000 if is_fast else None)
     held = simulated(profile, 4, storage="claim", lock_held_s=NFS_LEASE_S)
     if held:
-        report_runs(f"{name}, NFSv4 releases the lock after 90 s, simulated [{profile}]", held, "ms")
+        report_runs(f"{name}, NFSv4 releases the lock after {NFS_LEASE_S:g} s, simulated [{profile}]", held, "ms")
 
 
 if __name__ == "__main__":

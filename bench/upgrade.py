@@ -22,7 +22,7 @@ import time
 
 from real_nodes.overload import NodeLogs, busy_programs
 
-from figures import CHANCE_OF_WORST, exit_status, report
+from figures import CHANCE_OF_WORST, exit_status, report, sized
 from overload import LeaseWatch, first_in_line
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, clear
@@ -33,7 +33,7 @@ from quorate.runtime.clock import boot_time_s
 
 LAB = "bench-upgrade"
 NODES = 3
-BEFORE_S = 20.0
+BEFORE_S = sized(20.0, 1.0)
 """How long the clients are watched before the first upgrade."""
 LONGEST_S = 60.0
 """The longest time of one upgrade, for the busy loops, which end by themselves."""
@@ -42,8 +42,8 @@ LONGEST_S = 60.0
 def main() -> None:
     """Upgrade the nodes so many times, and print the figures."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--count", type=int, choices=range(1, 1001), metavar="1-1000", default=100)
-    parser.add_argument("--loops", type=int, choices=range(65), metavar="0-64", default=4)
+    parser.add_argument("--count", type=int, choices=range(1, 1001), metavar="1-1000", default=sized(100, 1))
+    parser.add_argument("--loops", type=int, choices=range(65), metavar="0-64", default=sized(4, 1))
     parser.add_argument("--profile", choices=("default", "fast"), default="default")
     parser.add_argument("--ordinary", action="store_true")
     given = parser.parse_args()

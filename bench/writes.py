@@ -24,7 +24,7 @@ from statistics import median
 from time import perf_counter
 from urllib.parse import urlsplit
 
-from figures import exit_status, report
+from figures import exit_status, report, sized
 from quorate.client import open_cluster
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
@@ -114,7 +114,7 @@ def main() -> None:
     """Start a lab, and measure on its first node."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="default")
-    parser.add_argument("--writes", type=int, default=400)
+    parser.add_argument("--writes", type=int, default=sized(400, 5))
     options = parser.parse_args()
     prefer_own_programs()
     folder = default_folder(LAB)

@@ -16,6 +16,7 @@ from quorate.runtime.own_programs import python_module
 pytestmark = pytest.mark.root
 
 DOCS = Path(__file__).parents[2] / "docs"
+EXAMPLES = sorted(path.stem for path in DOCS.glob("examples/*.py"))
 
 FAULTY = """
 import os, subprocess
@@ -56,7 +57,7 @@ def check(folder: Path, file: Path, *options: str) -> dict[str, tuple[str, str]]
 
 
 @pytest.mark.needs("redis")
-@pytest.mark.parametrize("name", first(1, ["redis_cache", "static_site", "route"]))
+@pytest.mark.parametrize("name", first(1, [*EXAMPLES, "static_site"]))
 def test_example_of_the_documentation_passes_all_checks_on_a_machine(name: str, tmp_path: Path) -> None:
     file, secret = DOCS / f"examples/{name}.py", tmp_path / "password"
     if not file.exists():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 from playwright.sync_api import expect
@@ -15,7 +16,7 @@ NODES = 5
 GROUPS = ("billing", "dns", "git", "intranet", "ldap", "mail", "metrics", "shop", "tickets", "vpn", "web", "wiki")
 
 
-def main() -> None:
+def main(target: Path) -> None:
     with with_systemd("alpha", NODES) as lab:
         Scenario(lab, print).bring_up()
         for name in GROUPS:
@@ -26,8 +27,8 @@ def main() -> None:
         with console_of(lab) as page:
             expect(page.get_by_text("node4 is still down")).to_be_visible()
             page.reload()
-            page.screenshot(path=PICTURE)
+            page.screenshot(path=target)
 
 
 if __name__ == "__main__":
-    main()
+    main(Path(sys.argv[1]) if sys.argv[1:] else PICTURE)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import re
+import sys
 import textwrap
 from pathlib import Path
 
@@ -38,7 +39,7 @@ def picture(lines: list[tuple[float, str]]) -> str:
     return "\n".join((head, f"<style>{style}</style>", ground, *texts, "</svg>", ""))
 
 
-def main() -> None:
+def main(target: Path) -> None:
     with with_systemd("alpha", 3) as lab:
         Scenario(lab, print).bring_up()
         lines: list[tuple[float, str]] = []
@@ -66,8 +67,8 @@ def main() -> None:
         run("group list")
         until("the incident is recorded", lambda: quorate(lab, 1, "incident", "show").returncode == 0)
         run("incident show")
-        PICTURE.write_text(picture(lines))
+        target.write_text(picture(lines))
 
 
 if __name__ == "__main__":
-    main()
+    main(Path(sys.argv[1]) if sys.argv[1:] else PICTURE)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import inspect
 import json
 import re
+import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final
@@ -98,4 +99,5 @@ if __name__ == "__main__":
     both = promised()
     for found, new in present().items():
         both.setdefault(found, set()).update(new)
-    LIST.write_text(json.dumps({one: " ".join(sorted(both[one])) for one in sorted(both)}, indent=1) + "\n")
+    target = Path(sys.argv[1]) if sys.argv[1:] else LIST
+    target.write_text(json.dumps({one: " ".join(sorted(both[one])) for one in sorted(both)}, indent=1) + "\n")

@@ -135,12 +135,6 @@ def test_only_figures_of_this_machine_and_this_product_save_a_run() -> None:
     assert kept_commands(runs, "here", lambda commit: commit == "abc") == {"outages"}
 
 
-@pytest.mark.slow
-def test_benchmark_of_decisions_still_fits_the_records() -> None:
-    figures, problem = run(FOLDER / "placement_speed.py", (), 600.0)
-    assert (problem, bool(figures)) == ("", True)
-
-
 def test_curve_has_the_newest_value_of_each_size() -> None:
     def idle(percents: dict[int, float]) -> Run:
         figures = {f"{n} real nodes: processor time of the last node (% of a core)": one for n, one in percents.items()}

@@ -1,0 +1,36 @@
+"""Run the benchmarks in their smallest sizes. Each list of names is one part of the soak."""
+
+from __future__ import annotations
+
+import subprocess
+from typing import Final
+
+import pytest
+from real_nodes.made_labs import lab_folder
+
+from all import BENCHMARKS, FOLDER
+from figures import LEFT_OUT
+
+OF_FAILURES: Final = (
+    *("cold_start", "outages", "network_loss", "silences", "recorded", "two_nodes", "light_witness"),
+    "process_failures",
+)
+OF_SERVICES: Final = ("copies", "replicated_database", "shares", "disks_and_addresses", "upgrade", "flood")
+OF_OTHER_CLUSTERS: Final = ("keepalived", "pacemaker", "patroni")
+ON_VIRTUAL_MACHINES: Final = ("replicated_disk",)
+OF_COSTS: Final = tuple(
+    one.name
+    for one in BENCHMARKS
+    if one.name not in (*OF_FAILURES, *OF_SERVICES, *OF_OTHER_CLUSTERS, *ON_VIRTUAL_MACHINES)
+)
+"""All others, so that a new benchmark has a test at once."""
+
+
+def check_benchmark(name: str) -> None:
+    """Fail unless the benchmark runs to its end and reports figures. `bench/all` limits its time."""
+    with lab_folder():
+        done = subprocess.run((FOLDER / "all", "--smallest", name), capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    if name in OF_OTHER_CLUSTERS and LEFT_OUT in done.stdout:  # the set-up installs no other cluster program
+        pytest.skip(done.stdout.partition(LEFT_OUT)[2].strip())
+    assert done.stdout.startswith(f"{name}: works\n"), done.stdout
