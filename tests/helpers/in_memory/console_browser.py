@@ -14,6 +14,7 @@ import httpx2
 import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
+from named_commands import fault_of, in_console
 from starlette.types import ASGIApp
 
 from quorate.adapters.passwords import hash_password
@@ -44,6 +45,14 @@ class ListPage(NamedTuple):
     links: dict[str, str]
 
 
+async def _check_commands(response: httpx2.Response) -> None:
+    """Fail if a page offers a command that the command line refuses."""
+    if response.is_success and response.headers.get("content-type", "").startswith("text/html"):
+        await response.aread()
+        for words in in_console(response.text):
+            assert not (fault := fault_of(words)), f"{response.url} offers: quorate {words}: {fault}"
+
+
 class Browser:
     """A browser, and the cluster that it looks at."""
 
@@ -54,7 +63,9 @@ class Browser:
     def at(self, address: str) -> httpx2.AsyncClient:
         """Return a client of the console on the machine with this address."""
         transport = httpx2.ASGITransport(app=self._console, client=(address, 1))
-        return httpx2.AsyncClient(transport=transport, base_url="https://console")
+        return httpx2.AsyncClient(
+            transport=transport, base_url="https://console", event_hooks={"response": [_check_commands]}
+        )
 
     async def person(self, name: str, role: str) -> None:
         hashed = hash_password(PASSWORD)

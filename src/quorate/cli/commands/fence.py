@@ -154,7 +154,7 @@ def create(
         retries=retries,
         timeout_s=call_timeout_s,
     )
-    session.finish(session.change("POST", "fence", body=request), "created; try it: quorate fence test " + name)
+    session.finish(session.change("POST", "fence", body=request), f"created; try it: quorate fence test {name}")
 
 
 @fence.command("set")
@@ -180,6 +180,10 @@ def create(
     type=click.Choice(["off", "reboot"]),
     help="What the device does with a silent node: switch it off (off), or restart it (reboot).",
 )
+@click.option("--level", type=int, metavar="1-9", help="Order of this device if a node has several. Level 1 is first.")
+@click.option("--delay", "delay_ms", type=Amount("ms"), help="Wait this long before switching a failed node off.")
+@click.option("--retries", type=int, metavar="N", help="Repeat a failed call of the fence agent at most N times.")
+@click.option("--call-timeout", "call_timeout_s", type=Amount("s"), help="Stop the fence agent after this time.")
 @changes
 def set_parameters(
     session: Session,
@@ -189,6 +193,10 @@ def set_parameters(
     agent: str | None,
     plugs: tuple[str, ...],
     action: Literal["off", "reboot"] | None,
+    level: int | None,
+    delay_ms: int | None,
+    retries: int | None,
+    call_timeout_s: int | None,
 ) -> None:
     r"""Change a fence device.
 
@@ -206,8 +214,12 @@ def set_parameters(
         agent=agent,
         plugs=parse_pairs("--node", plugs) or None,
         action=action,
+        level=level,
+        delay_ms=delay_ms,
+        retries=retries,
+        timeout_s=call_timeout_s,
     )
-    session.finish(session.change("PATCH", "fence", name, body=request), "changed; try it: quorate fence test " + name)
+    session.finish(session.change("PATCH", "fence", name, body=request), f"changed; try it: quorate fence test {name}")
 
 
 @fence.command()

@@ -271,8 +271,8 @@ PROBLEMS: Final[Messages] = {
     "secret_not_kept": Message(
         "{device} cannot be created again: the history does not contain its secrets ({secrets})",
         cause="Passwords would stay in the history after they were changed, so the history does not keep them.",
-        remedy="create it with its secrets: quorate fence create, or quorate alert create. To see its other values: "
-        "quorate history show REVISION",
+        remedy="create it with its secrets: quorate fence create ..., or quorate alert create ...; to see its other "
+        "values: quorate history show REVISION",
     ),
     "secret_not_restored": Message(
         "{secret} has no value after the restore",

@@ -131,7 +131,7 @@ PROBLEMS: Final[Messages] = {
         "fence device {name} was not carried over, because Pacemaker does not use it",
         cause="The device is stopped, or the options of the cluster switch fencing off. Quorate would use every "
         "device in the file.",
-        remedy="if you want the device, create it and test it: quorate fence create",
+        remedy="if you want the device, create it and test it: quorate fence create NAME --agent AGENT ...",
     ),
     "import_fence_plugs": Message(
         "fence device {name} was not carried over, because the file does not say clearly which plug belongs to "

@@ -89,7 +89,7 @@ PROBLEMS: Final[Messages] = {
     "change_not_finished": Message(
         "{name}: the change has not taken effect within {timeout_s} s",
         cause="The change was made, and the cluster goes on with it.",
-        remedy="wait again, or ask for the reason: quorate explain",
+        remedy="wait again, or ask for the reason: quorate explain group NAME (or node, or resource)",
     ),
     "deleted_meanwhile": Message(
         "{name} no longer exists",

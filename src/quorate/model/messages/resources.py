@@ -98,7 +98,7 @@ PROBLEMS: Final[Messages] = {
         "resource {resource} is in another group",
         cause="Groups run on different nodes. Therefore dependencies between their resources are not possible.",
         remedy="name a resource of the same group, or let the whole group depend on the other one: "
-        "quorate group depends-on",
+        "quorate group depends-on GROUP OTHER_GROUP",
     ),
     "dependency_not_found": Message(
         "resource {resource} does not depend on resource {on}",

@@ -395,7 +395,7 @@ async def serve(file_paths: FilePaths, etcd: str = "") -> int:
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, ending.set)
     running: dict[str, asyncio.Task[None]] = {}
-    log("the witness host is running; to add a cluster: quorate witness join", "witness")
+    log("the witness host is running; to add a cluster: quorate witness join - --address ADDRESS", "witness")
     try:
         while not ending.is_set():
             _update_tasks(file_paths, etcd, running)

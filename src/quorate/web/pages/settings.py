@@ -118,7 +118,8 @@ def in_words(kind: str, name: str, value: PropertyValue) -> str:
 def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
     """Return the command that sets properties."""
     about = (name,) if name else ()
-    return shlex.join(("quorate", kind, "set", *about, *(f"{key}={text}" for key, text in texts.items())))
+    pairs = [f"{key}={text}" for key, text in texts.items()] or ["NAME=VALUE"]
+    return shlex.join(("quorate", kind, "set", *about, *pairs))
 
 
 def label(name: str) -> str:
