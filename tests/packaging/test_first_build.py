@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from real_nodes.built_packages import ROOT, output_of
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1500), pytest.mark.needs("git", "mmdebstrap")]
 
 LOCK = f"packaging/locks/{platform.machine()}.json"
 

@@ -12,6 +12,7 @@ CALLERS: Final = {
         *("scripts/promise-names", "scripts/simulate", "scripts/console-picture", "scripts/failover-picture"),
     ),
     "tests/packaging/test_first_build.py": ("scripts/on-debian", "packaging/build", "packaging/python"),
+    "tests/demo/test_demo.py": ("scripts/restricted",),
     "tests/packaging/test_release.py": ("scripts/release",),
     "tests/helpers/real_nodes/smallest_benchmarks.py": ("bench/all",),
     "packaging/build": ("packaging/from-debian",),  # on a new Debian

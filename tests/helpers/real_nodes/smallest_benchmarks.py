@@ -5,11 +5,9 @@ from __future__ import annotations
 import subprocess
 from typing import Final
 
-import pytest
 from real_nodes.made_labs import lab_folder
 
 from all import BENCHMARKS, FOLDER
-from figures import LEFT_OUT
 
 OF_FAILURES: Final = (
     *("cold_start", "outages", "network_loss", "silences", "recorded", "two_nodes", "light_witness"),
@@ -31,6 +29,4 @@ def check_benchmark(name: str) -> None:
     with lab_folder():
         done = subprocess.run((FOLDER / "all", "--smallest", name), capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    if name in OF_OTHER_CLUSTERS and LEFT_OUT in done.stdout:  # the set-up installs no other cluster program
-        pytest.skip(done.stdout.partition(LEFT_OUT)[2].strip())
     assert done.stdout.startswith(f"{name}: works\n"), done.stdout

@@ -30,6 +30,7 @@ def test_simulator_prints_the_trace_of_a_seed() -> None:
 
 @pytest.mark.root
 @pytest.mark.etcd
+@pytest.mark.needs("systemd", "chromium")
 def test_picture_of_the_console_is_taken(tmp_path: Path) -> None:
     output_of(ROOT / "scripts/console-picture", tmp_path / "console.png")
     assert (tmp_path / "console.png").read_bytes().startswith(b"\x89PNG")
@@ -37,6 +38,7 @@ def test_picture_of_the_console_is_taken(tmp_path: Path) -> None:
 
 @pytest.mark.root
 @pytest.mark.etcd
+@pytest.mark.needs("systemd", "nginx")
 def test_picture_of_a_failover_is_recorded(tmp_path: Path) -> None:
     output_of(ROOT / "scripts/failover-picture", tmp_path / "failover.svg")
     assert "node2" in (tmp_path / "failover.svg").read_text().partition("$ quorate incident show")[2]
