@@ -133,11 +133,7 @@ def _make_endpoint(
         check_query(request.query_params, route.query)
         if route.needs_database and context.view.cluster is None:
             raise not_formed(context)  # an empty answer would mean that the cluster has no objects
-        text_width = None if route.changes else accepted_width(request.headers.get("accept", ""))
-        if text_width is not None:
-            if route.runs_on_named_node:  # another node may answer, and it answers with JSON
-                raise Refused([error("view_without_text", where="accept")])
-            check_length(route.path, context.view, read_limit(request.query_params.get("limit")))
+        text_width = _text_width(context, route, request)
         data = await _receive_body(request, route.body_limit(caller.role))
         if data:  # a caller can hold back the bodies of many requests, and then send them together
             await request.state.share.wait_for_turn()
@@ -186,6 +182,16 @@ def _make_endpoint(
         return _mark_outdated(context, _json_response(content, 202 if pending else 200))
 
     return endpoint
+
+
+def _text_width(context: EventContext, route: Route, request: Request) -> int | None:
+    """Return the width of the text that the caller asks for, or None for JSON. Raise Refused."""
+    text_width = None if route.changes else accepted_width(request.headers.get("accept", ""))
+    if text_width is not None:
+        if route.runs_on_named_node:  # another node may answer, and it answers with JSON
+            raise Refused([error("view_without_text", where="accept")])
+        check_length(route.path, context.view, read_limit(request.query_params.get("limit")))
+    return text_width
 
 
 async def _respond_in_worker(

@@ -7,8 +7,8 @@ groups about which the coordinator may have to decide again. The records that de
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import TypeVar
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from typing import Final, TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Known
 from quorate.core.occupancy import Occupancy, share_of
@@ -16,7 +16,7 @@ from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.backup.checkpoint import CheckpointState
-from quorate.model.base import Damaged, decode
+from quorate.model.base import Damaged, LocalValue, decode
 from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.cluster_certificate import ClusterCertificate
 from quorate.model.drills import Drill
@@ -60,6 +60,69 @@ F = TypeVar("F", QuorumFact, MemberFact)
 N = TypeVar("N", GroupSpec, GroupSetSpec, NetworkSpec, FenceDevice, AlertReceiver)
 
 _NO_CLUSTER = ClusterSpec(name="", id="")
+
+
+class _Record(LocalValue):
+    """A record of the database that is not decoded yet. The value None means that it was deleted."""
+
+    key: str
+    value: bytes | None
+    revision: int
+
+    def raw(self) -> Known[bytes] | None:
+        return None if self.value is None else Known(self.value, self.revision)
+
+    def read(self, kind: type[V]) -> Known[V] | None:
+        return None if self.value is None else Known(decode(self.value, kind, self.key), self.revision)
+
+    def put(self, table: dict[T, Known[V]], at: T, kind: type[V]) -> None:
+        if self.value is None:
+            table.pop(at, None)
+        else:
+            table[at] = Known(decode(self.value, kind, self.key), self.revision)
+
+
+_NESTED: Final = frozenset({keys.SPEC, "intent/"})
+"""Below these prefixes, the second part of a key says what the record is."""
+_TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
+    keys.INTENT_NODE: lambda view, name, record: record.put(view.node_intents, int(name), NodeIntent),
+    keys.SPEC_SET: lambda view, name, record: record.put(view.sets, name, GroupSetSpec),
+    keys.SPEC_NETWORK: lambda view, name, record: record.put(view.networks, name, NetworkSpec),
+    keys.NODE_FAILURES: lambda view, name, record: record.put(view.node_failures, int(name), NodeFailures),
+    keys.INCIDENT: lambda view, name, record: record.put(view.incidents, name, Incident),
+    keys.PLANNED_MOVES: lambda view, name, record: record.put(view.planned_moves, int(name), PlannedMoves),
+    keys.DRILL: lambda view, name, record: record.put(view.drills, name, Drill),
+    keys.USER: lambda view, name, record: record.put(view.users, name, UserCertificate),
+    keys.PASSWORD: lambda view, name, record: record.put(view.passwords, name, Password),
+    keys.SESSION: lambda view, name, record: record.put(view.sessions, name, SignedIn),
+    keys.SIGN_IN_LINK: lambda view, name, record: record.put(view.sign_in_links, name, SignInLink),
+    keys.WITNESS: lambda view, name, record: record.put(view.witnesses, name, EnrolledWitness),
+    keys.SPEC_TYPE: lambda view, name, record: record.put(view.registered_types, name, RegisteredType),
+    keys.SPEC_ALERT: lambda view, name, record: record.put(view.alert_receivers, name, AlertReceiver),
+    keys.ALERT: lambda view, name, record: record.put(view.alerts, name, Alert),
+    keys.SPEC_CHECK: lambda view, name, record: record.put(view.checks, name, CheckSpec),
+    keys.SPEC_FENCE: lambda view, name, record: record.put(view.fence_devices, name, FenceDevice),
+    keys.FENCING: lambda view, name, record: record.put(view.fence_histories, int(name), FenceHistory),
+    keys.EVICTED: lambda view, name, record: record.put(view.evicted, int(name), EvictedNode),
+}
+"""How to store the records from which nothing else is derived, by the prefix of their keys."""
+_FACT_TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
+    "quorum": lambda view, node, record: record.put(view.quorum_facts, int(node), QuorumFact),
+    "adapters": lambda view, node, record: record.put(view.adapters, int(node), AdaptersFact),
+    "software": lambda view, node, record: record.put(view.software, int(node), Software),
+    "watchdog": lambda view, node, record: record.put(view.watchdogs, int(node), WatchdogFact),
+    "lapses": lambda view, node, record: record.put(view.lapses, int(node), LapsesFact),
+    "units": lambda view, node, record: record.put(view.units, int(node), UnitsFact),
+    "servers": lambda view, node, record: record.put(view.servers, int(node), ServersFact),
+    "types": lambda view, node, record: record.put(view.types, int(node), TypesFact),
+    "store": lambda view, node, record: record.put(view.store_members, int(node), MemberFact),
+    "keys": lambda view, node, record: record.put(view.key_facts, int(node), KeyFact),
+}
+_TOUCH_ALL: Final = frozenset(
+    {keys.MEMBER, keys.COORDINATOR, keys.JOIN, keys.FORMED, keys.INTENT_CLUSTER, keys.INTENT_NODE}
+    | {keys.SPEC_CLUSTER, keys.SPEC_NODE, keys.SPEC_SET, keys.SPEC_TYPE, keys.SPEC_CHECK}
+)
+"""The keys and prefixes whose records can change the decision about any group."""
 
 
 class ClusterView:
@@ -247,170 +310,109 @@ class ClusterView:
             return
         self._revisions[key] = revision
         try:
-            self._store(key, value, revision)
+            self._store(_Record(key, value, revision))
             self.damaged.pop(key, None)
         except (Damaged, ValueError) as error:
             self.damaged[key] = str(error)
 
-    def _store(self, key: str, value: bytes | None, revision: int) -> None:
-        def put(table: dict[T, Known[V]], at: T, kind: type[V]) -> None:
-            if value is None:
-                table.pop(at, None)
-            else:
-                table[at] = Known(decode(value, kind, key), revision)
+    def _store(self, record: _Record) -> None:
+        first, slash, name = record.key.partition("/")
+        prefix = first + slash
+        if prefix in _NESTED:
+            second, slash, name = name.partition("/")
+            prefix += second + slash
+        match prefix:
+            case keys.FACT:
+                self._store_fact(name, record)
+            case keys.ASSIGNMENT:
+                self._store_assignment(name, record)
+            case keys.INTENT_GROUP:
+                record.put(self.intents, name, GroupIntent)
+                self._group_changed(name)
+            case keys.SPEC_GROUP:
+                self._store_group(name, record.read(GroupSpec))
+            case keys.SPEC_RESOURCE:
+                self._store_resource(name, record)
+            case keys.SPEC_NODE:
+                self._store_node(int(name), record)
+            case keys.CHECKPOINT:
+                resource, _, own = name.partition("/")
+                record.put(self.checkpoints, (resource, own), CheckpointState)
+            case keys.REPLICATION:
+                record.put(self.replication, name, ReplicationRecord)
+                self._touch_group_of(name)
+            case _ if prefix in _TABLES:
+                _TABLES[prefix](self, name, record)
+            case _ if not slash:
+                self._store_singleton(record)
+            case _:
+                pass
+        if prefix in _TOUCH_ALL:
+            self.touched_all = True
 
-        if key.startswith(keys.FACT):
-            node, _, rest = key.removeprefix(keys.FACT).partition("/")
-            if rest.startswith("group/"):
-                group = rest.removeprefix("group/")
-                put(self.facts, (int(node), group), GroupFact)
-                _replace_entry(self._facts_of, group, int(node), self.facts.get((int(node), group)))
-                self.touched.add(group)
-                if (known := self.assignments.get(group)) is not None and known.record.phase != "run":
-                    self._count_group(group)
-            elif rest.startswith("replica/"):
-                resource = rest.removeprefix("replica/")
-                report = None if value is None else Known(decode(value, ReplicaFact, key), revision)
-                _replace_entry(self.replicas, resource, int(node), report)
-                self._touch_group_of(resource)
-            elif rest.startswith("check/"):
-                check = rest.removeprefix("check/")
-                result = None if value is None else Known(decode(value, CheckReport, key), revision)
-                _replace_entry(self.check_reports, check, int(node), result)
-                self.touched.update(group for group, known in self.groups.items() if known.record.needs_checks)
-            elif rest == "quorum":
-                put(self.quorum_facts, int(node), QuorumFact)
-            elif rest == "adapters":
-                put(self.adapters, int(node), AdaptersFact)
-            elif rest == "software":
-                put(self.software, int(node), Software)
-            elif rest == "watchdog":
-                put(self.watchdogs, int(node), WatchdogFact)
-            elif rest == "lapses":
-                put(self.lapses, int(node), LapsesFact)
-            elif rest == "units":
-                put(self.units, int(node), UnitsFact)
-                self.touched_all = True
-            elif rest == "servers":
-                put(self.servers, int(node), ServersFact)
-                self.touched_all = True
-            elif rest == "types":
-                put(self.types, int(node), TypesFact)
-                self.touched_all = True
-            elif rest == "store":
-                put(self.store_members, int(node), MemberFact)
-            elif rest == "keys":
-                put(self.key_facts, int(node), KeyFact)
-        elif key.startswith(keys.ASSIGNMENT):
-            group = key.removeprefix(keys.ASSIGNMENT)
-            put(self.assignments, group, Assignment)
-            if (at := copy_node(group)) and (value is None or group not in self.groups):
-                _replace_entry(self.copies, stored_id(group), at, None if value is None else group)
-                self._make_copy(group)
-            self._count_group(group)
+    def _store_fact(self, name: str, record: _Record) -> None:
+        node, _, rest = name.partition("/")
+        if rest.startswith("group/"):
+            group = rest.removeprefix("group/")
+            record.put(self.facts, (int(node), group), GroupFact)
+            _replace_entry(self._facts_of, group, int(node), self.facts.get((int(node), group)))
             self.touched.add(group)
-        elif key == keys.LAST_SPECIFIED:
-            self.last_specified = None if value is None else Known(value, revision)
-        elif key == keys.LAST_ASSIGNED:
-            self.last_assigned = None if value is None else Known(value, revision)
-        elif key.startswith(keys.INTENT_GROUP):
-            group = key.removeprefix(keys.INTENT_GROUP)
-            put(self.intents, group, GroupIntent)
-            self._make_copies(group)
-            self._count_group(group)
-            self.touched.add(group)
-        elif key.startswith(keys.SPEC_GROUP):
-            group = key.removeprefix(keys.SPEC_GROUP)
-            self._store_group(group, None if value is None else Known(decode(value, GroupSpec, key), revision))
-            source = self.groups[group].record.reads_from.casefold() if value is not None else ""
-            if source != self.readers.get(group, ""):
-                others = {reader: name for reader, name in self.readers.items() if reader != group}
-                self.readers = {**others, group: source} if source else others
-            self._count_group(group)
-            self.touched.add(group)
-        elif key.startswith(keys.SPEC_RESOURCE):
-            self._store_resource(key, value, revision)
-        elif key.startswith((keys.MEMBER, keys.COORDINATOR, keys.JOIN)):
-            self.touched_all = True
-        elif key.startswith(keys.INTENT_NODE):
-            put(self.node_intents, int(key.removeprefix(keys.INTENT_NODE)), NodeIntent)
-            self.touched_all = True
-        elif key.startswith(keys.SPEC_NODE):
-            put(self.nodes, int(key.removeprefix(keys.SPEC_NODE)), NodeSpec)
-            self._count_votes()
-            for copies in self.copies.values():  # they have the name of their node
-                if (copy := copies.get(int(key.removeprefix(keys.SPEC_NODE)))) is not None:
-                    self._make_copy(copy)
-            self.touched_all = True
-        elif key.startswith(keys.SPEC_SET):
-            put(self.sets, key.removeprefix(keys.SPEC_SET), GroupSetSpec)
-            self.touched_all = True
-        elif key == keys.INTENT_CLUSTER:
-            self.cluster_intent = None if value is None else Known(decode(value, ClusterIntent, key), revision)
-            self.touched_all = True
-        elif key == keys.FORMED:
-            self.formed = None if value is None else Known(decode(value, FormingRecord, key), revision)
-            self.touched_all = True
-        elif key == keys.KEY_CHANGE:
-            self.key_change = None if value is None else Known(decode(value, KeyChange, key), revision)
-        elif key == keys.CLUSTER_CERTIFICATE:
-            self.cluster_certificate = (
-                None if value is None else Known(decode(value, ClusterCertificate, key), revision)
-            )
-        elif key == keys.FORCED:
-            self.forced = None if value is None else Known(decode(value, ForcedQuorum, key), revision)
-        elif key == keys.SPEC_QUORUM:
-            self.quorum = None if value is None else Known(decode(value, QuorumSpec, key), revision)
-            self._count_votes()
-        elif key == keys.SPEC_FAULT_DOMAINS:
-            self.fault_domains = None if value is None else Known(decode(value, FaultDomainTree, key), revision)
-        elif key.startswith(keys.SPEC_NETWORK):
-            put(self.networks, key.removeprefix(keys.SPEC_NETWORK), NetworkSpec)
-        elif key.startswith(keys.NODE_FAILURES):
-            put(self.node_failures, int(key.removeprefix(keys.NODE_FAILURES)), NodeFailures)
-        elif key.startswith(keys.INCIDENT):
-            put(self.incidents, key.removeprefix(keys.INCIDENT), Incident)
-        elif key.startswith(keys.PLANNED_MOVES):
-            put(self.planned_moves, int(key.removeprefix(keys.PLANNED_MOVES)), PlannedMoves)
-        elif key.startswith(keys.DRILL):
-            put(self.drills, key.removeprefix(keys.DRILL), Drill)
-        elif key.startswith(keys.USER):
-            put(self.users, key.removeprefix(keys.USER), UserCertificate)
-        elif key.startswith(keys.PASSWORD):
-            put(self.passwords, key.removeprefix(keys.PASSWORD), Password)
-        elif key.startswith(keys.SESSION):
-            put(self.sessions, key.removeprefix(keys.SESSION), SignedIn)
-        elif key.startswith(keys.SIGN_IN_LINK):
-            put(self.sign_in_links, key.removeprefix(keys.SIGN_IN_LINK), SignInLink)
-        elif key.startswith(keys.WITNESS):
-            put(self.witnesses, key.removeprefix(keys.WITNESS), EnrolledWitness)
-        elif key.startswith(keys.SPEC_TYPE):
-            put(self.registered_types, key.removeprefix(keys.SPEC_TYPE), RegisteredType)
-            self.touched_all = True
-        elif key.startswith(keys.SPEC_ALERT):
-            put(self.alert_receivers, key.removeprefix(keys.SPEC_ALERT), AlertReceiver)
-        elif key.startswith(keys.ALERT):
-            put(self.alerts, key.removeprefix(keys.ALERT), Alert)
-        elif key.startswith(keys.SPEC_CHECK):
-            put(self.checks, key.removeprefix(keys.SPEC_CHECK), CheckSpec)
-            self.touched_all = True
-        elif key.startswith(keys.SPEC_FENCE):
-            put(self.fence_devices, key.removeprefix(keys.SPEC_FENCE), FenceDevice)
-        elif key.startswith(keys.FENCING):
-            put(self.fence_histories, int(key.removeprefix(keys.FENCING)), FenceHistory)
-        elif key.startswith(keys.EVICTED):
-            put(self.evicted, int(key.removeprefix(keys.EVICTED)), EvictedNode)
-        elif key.startswith(keys.CHECKPOINT):
-            resource, _, own = key.removeprefix(keys.CHECKPOINT).partition("/")
-            put(self.checkpoints, (resource, own), CheckpointState)
-        elif key.startswith(keys.REPLICATION):
-            put(self.replication, key.removeprefix(keys.REPLICATION), ReplicationRecord)
-            self._touch_group_of(key.removeprefix(keys.REPLICATION))
-        elif key == keys.BACKUP:
-            self.backup = None if value is None else Known(decode(value, BackupStatus, key), revision)
-        elif key == keys.SPEC_CLUSTER:
-            self.cluster = None if value is None else Known(decode(value, ClusterSpec, key), revision)
-            self.touched_all = True
+            if (known := self.assignments.get(group)) is not None and known.record.phase != "run":
+                self._count_group(group)
+        elif rest.startswith("replica/"):
+            resource = rest.removeprefix("replica/")
+            _replace_entry(self.replicas, resource, int(node), record.read(ReplicaFact))
+            self._touch_group_of(resource)
+        elif rest.startswith("check/"):
+            _replace_entry(self.check_reports, rest.removeprefix("check/"), int(node), record.read(CheckReport))
+            self.touched.update(group for group, known in self.groups.items() if known.record.needs_checks)
+        elif rest in _FACT_TABLES:
+            _FACT_TABLES[rest](self, node, record)
+            if rest in {"units", "servers", "types"}:
+                self.touched_all = True
+
+    def _store_singleton(self, record: _Record) -> None:
+        match record.key:
+            case keys.LAST_SPECIFIED:
+                self.last_specified = record.raw()
+            case keys.LAST_ASSIGNED:
+                self.last_assigned = record.raw()
+            case keys.INTENT_CLUSTER:
+                self.cluster_intent = record.read(ClusterIntent)
+            case keys.FORMED:
+                self.formed = record.read(FormingRecord)
+            case keys.KEY_CHANGE:
+                self.key_change = record.read(KeyChange)
+            case keys.CLUSTER_CERTIFICATE:
+                self.cluster_certificate = record.read(ClusterCertificate)
+            case keys.FORCED:
+                self.forced = record.read(ForcedQuorum)
+            case keys.SPEC_QUORUM:
+                self.quorum = record.read(QuorumSpec)
+                self._count_votes()
+            case keys.SPEC_FAULT_DOMAINS:
+                self.fault_domains = record.read(FaultDomainTree)
+            case keys.BACKUP:
+                self.backup = record.read(BackupStatus)
+            case keys.SPEC_CLUSTER:
+                self.cluster = record.read(ClusterSpec)
+            case _:
+                pass
+
+    def _store_assignment(self, group: str, record: _Record) -> None:
+        record.put(self.assignments, group, Assignment)
+        if (at := copy_node(group)) and (record.value is None or group not in self.groups):
+            _replace_entry(self.copies, stored_id(group), at, None if record.value is None else group)
+            self._make_copy(group)
+        self._count_group(group)
+        self.touched.add(group)
+
+    def _store_node(self, node: int, record: _Record) -> None:
+        record.put(self.nodes, node, NodeSpec)
+        self._count_votes()
+        for copies in self.copies.values():  # they have the name of their node
+            if (copy := copies.get(node)) is not None:
+                self._make_copy(copy)
 
     def _store_group(self, group: str, known: Known[GroupSpec] | None) -> None:
         if (former := self.stored_groups.get(group)) is not None and former.record.has_copies:
@@ -426,7 +428,16 @@ class ClusterView:
                 self.copied[known.record.name.casefold()] = known.record
             if known.record.needs_copy_of:
                 self.needing[group] = known.record
+        source = known.record.reads_from.casefold() if known is not None else ""
+        if source != self.readers.get(group, ""):
+            others = {reader: name for reader, name in self.readers.items() if reader != group}
+            self.readers = {**others, group: source} if source else others
+        self._group_changed(group)
+
+    def _group_changed(self, group: str) -> None:
         self._make_copies(group)
+        self._count_group(group)
+        self.touched.add(group)
 
     def _make_copies(self, group: str) -> None:
         for copy in self.copies.get(group, {}).values():
@@ -481,8 +492,7 @@ class ClusterView:
         self.authority.pending_voters = frozenset(voter for voter, (_, pending) in votes.items() if pending)
         self.authority.one_may_suffice = quorum.kind in LIGHT_KINDS
 
-    def _store_resource(self, key: str, value: bytes | None, revision: int) -> None:
-        resource = key.removeprefix(keys.SPEC_RESOURCE)
+    def _store_resource(self, resource: str, record: _Record) -> None:
         former = self.resources.pop(resource, None)
         if former is not None:
             del self.stored_resources[resource]
@@ -490,9 +500,9 @@ class ClusterView:
             self._name_counts[former.record.name.casefold()] -= 1
             self.touched.add(former.record.group)
             self._make_copies(former.record.group)
-        if value is not None:
-            spec = decode(value, ResourceSpec, key)
-            self.resources[resource] = self.stored_resources[resource] = Known(spec, revision)
+        if (known := record.read(ResourceSpec)) is not None:
+            spec = known.record
+            self.resources[resource] = self.stored_resources[resource] = known
             _replace_entry(self.resources_of, spec.group, resource, spec)
             self._name_counts[spec.name.casefold()] = self._name_counts.get(spec.name.casefold(), 0) + 1
             self.touched.add(spec.group)

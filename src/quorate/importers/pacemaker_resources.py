@@ -48,7 +48,7 @@ def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> N
 
     Several resources can inherit one attribute, and it can mean something else for each. So each of them reports it.
     """
-    report, replicated = made.report, made.manifest is not None and made.manifest.is_replicated
+    report = made.report
     for pair in meta.values():
         number, time_ms = read_score(pair.value), milliseconds(pair.value)
         match pair.name:
@@ -71,20 +71,30 @@ def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> N
                 pair.part.accept()
             case "allow-migrate" if pair.truth:
                 report.left_out(pair.part, warning("import_migration", name=made.name))
-            case "ordered" if pair.truth and not replicated and "copies" not in group.settings:
-                report.unneeded(pair.part)
-            case "promotable" if pair.truth and replicated:
-                pair.part.accept()
-            case "clone-max" if replicated and number is not None and number >= nodes:
-                report.unneeded(pair.part)
-            case "clone-max" if replicated and number is not None:
-                made.set_common(pair.part, "standbys", number - 1)
-            case "clone-max" if number is not None and "copies" in group.settings:
-                report.carried(pair.part, "copies of the group")
-            case "promotable" if pair.truth is False:
-                report.unneeded(pair.part)
+            case "ordered" | "promotable" | "clone-max":
+                _add_clone_meta(made, pair, group, nodes)
             case _:
                 report.left_out(pair.part)
+
+
+def _add_clone_meta(made: NewResource, pair: Pair, group: DraftGroup, nodes: int) -> None:
+    report, replicated = made.report, made.manifest is not None and made.manifest.is_replicated
+    number = read_score(pair.value)
+    match pair.name:
+        case "ordered" if pair.truth and not replicated and "copies" not in group.settings:
+            report.unneeded(pair.part)
+        case "promotable" if pair.truth and replicated:
+            pair.part.accept()
+        case "clone-max" if replicated and number is not None and number >= nodes:
+            report.unneeded(pair.part)
+        case "clone-max" if replicated and number is not None:
+            made.set_common(pair.part, "standbys", number - 1)
+        case "clone-max" if number is not None and "copies" in group.settings:
+            report.carried(pair.part, "copies of the group")
+        case "promotable" if pair.truth is False:
+            report.unneeded(pair.part)
+        case _:
+            report.left_out(pair.part)
 
 
 def read_amounts(report: ImportReport, found: Pairs, *, used: bool) -> dict[str, int]:

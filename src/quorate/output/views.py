@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import Any, Final, TypeVar
+
 from quorate.model.amounts import amount_text
 from quorate.model.base import Value
 from quorate.model.problems import Problem
@@ -51,6 +54,8 @@ from quorate.schema.resources import JobRunList
 from quorate.schema.tokens import NewToken, TokenList
 from quorate.schema.users import SessionList, UserList
 
+V = TypeVar("V", bound=Value)
+
 
 class NoPage(TypeError):
     """Raised if this module cannot turn a view of this type into a page."""
@@ -58,112 +63,70 @@ class NoPage(TypeError):
 
 def page_of(value: Value) -> Page:
     """Return the page of a view. Raise NoPage."""
-    match value:
-        case ClusterStatus():
-            return _cluster(value)
-        case ClusterCertificateView():
-            return _certificate(value)
-        case JobRunList():
-            return Page((Section(table=_job_runs(value)),))
-        case NodeList():
-            return Page((Section(table=_nodes(value.nodes)),))
-        case GroupList():
-            return Page((Section(table=_groups(value.groups)), *rest_of_list(len(value.groups), value.total, "group")))
-        case ResourceList():
-            table = _resources(value.resources, with_group=True)
-            return Page((Section(table=table), *rest_of_list(len(value.resources), value.total, "resource")))
-        case CheckList() | CheckView():
-            from quorate.output.checks import check_page, checks_page  # everyday commands do not need these pages
+    if type(value) not in _PAGES:
+        raise NoPage(type(value).__name__)
+    return _PAGES[type(value)](value)
 
-            return checks_page(value) if isinstance(value, CheckList) else check_page(value)
-        case AlertReceiverList():
-            return receivers_page(value)
-        case AlertReceiverView():
-            return receiver_page(value)
-        case AlertList():
-            return alerts_page(value)
-        case AlertTest():
-            return alert_test_page(value)
-        case FenceDeviceList() | FenceDeviceView() | FenceTest():
-            from quorate.output.fencing import fence_page, fence_table, fence_test_page
 
-            if isinstance(value, FenceTest):
-                return fence_test_page(value)
-            return fence_table(value) if isinstance(value, FenceDeviceList) else fence_page(value)
-        case NetworkList():
-            return Page((Section(table=network_table(value.networks)),))
-        case InterfaceList():
-            return Page((Section(table=interface_table(value.interfaces)),))
-        case PathMatrix():
-            return matrix_page(value)
-        case NetworkView():
-            return network_page(value)
-        case InterfaceView():
-            return interface_page(value)
-        case NodeView():
-            return _node(value)
-        case GroupView():
-            return _group(value)
-        case ResourceView():
-            return _resource(value)
-        case GroupExplanation():
-            return group_page(value)
-        case Preview():
-            return preview_page(value)
-        case Forecast():
-            return forecast_page(value)
-        case NodeExplanation():
-            return node_page(value)
-        case ResourceExplanation():
-            return resource_page(value)
-        case IncidentView():
-            return incident_page(value)
-        case IncidentList():
-            return incident_list_page(value)
-        case QuorumView():
-            return _quorum(value)
-        case NewToken():
-            expires = f"the token expires at {plain_time(value.expires_at)} UTC; one machine can join with it"
-            facts = (("token", value.token), ("id", value.id))
-            return Page((Section(facts=facts, sentences=(expires,)),))
-        case TypeList():
-            table = Table(("type",), tuple((name,) for name in value.types))
-            if value.registered:
-                versions = tuple((name, value.registered.get(name, "-")) for name in value.types)
-                table = Table(("type", "registered version"), versions)
-            return Page((Section(table=table), *_problems(value.problems)))
-        case TypeCheckResult():
-            return _type_checks(value)
-        case TypeView():
-            return _resource_type(value)
-        case TokenList():
-            return Page((Section(table=_tokens(value)),))
-        case UserList():
-            rows = tuple(
-                (
-                    user.name,
-                    user.role,
-                    user.access,
-                    user.author,
-                    plain_time(user.issued_at),
-                    plain_time(user.expires_at),
-                )
-                for user in value.users
-            )
-            return Page((Section(table=Table(("name", "role", "access", "given by", "given at", "expires at"), rows)),))
-        case SessionList():
-            signed_in = tuple(
-                (one.id, one.name, one.role, one.source, one.began_at, one.ends_at) for one in value.sessions
-            )
-            return Page((Section(table=Table(("id", "name", "role", "from", "signed in at", "ends at"), signed_in)),))
-        case OperationList():
-            return _operations(value)
-        case GroupSetList():
-            return Page((Section(table=_sets(value.sets)),))
-        case GroupSetView():
-            return Page((Section(table=_sets((value,))),))
-        case _:
-            raise NoPage(type(value).__name__)
+def _table_page(table: Table) -> Page:
+    return Page((Section(table=table),))
+
+
+def _group_list(value: GroupList) -> Page:
+    return Page((Section(table=_groups(value.groups)), *rest_of_list(len(value.groups), value.total, "group")))
+
+
+def _resource_list(value: ResourceList) -> Page:
+    table = _resources(value.resources, with_group=True)
+    return Page((Section(table=table), *rest_of_list(len(value.resources), value.total, "resource")))
+
+
+def _checks(value: CheckList | CheckView) -> Page:
+    from quorate.output.checks import check_page, checks_page  # everyday commands do not need these pages
+
+    return checks_page(value) if isinstance(value, CheckList) else check_page(value)
+
+
+def _fencing(value: FenceDeviceList | FenceDeviceView | FenceTest) -> Page:
+    from quorate.output.fencing import fence_page, fence_table, fence_test_page
+
+    if isinstance(value, FenceTest):
+        return fence_test_page(value)
+    return fence_table(value) if isinstance(value, FenceDeviceList) else fence_page(value)
+
+
+def _new_token(value: NewToken) -> Page:
+    expires = f"the token expires at {plain_time(value.expires_at)} UTC; one machine can join with it"
+    facts = (("token", value.token), ("id", value.id))
+    return Page((Section(facts=facts, sentences=(expires,)),))
+
+
+def _type_list(value: TypeList) -> Page:
+    table = Table(("type",), tuple((name,) for name in value.types))
+    if value.registered:
+        versions = tuple((name, value.registered.get(name, "-")) for name in value.types)
+        table = Table(("type", "registered version"), versions)
+    return Page((Section(table=table), *_problems(value.problems)))
+
+
+def _user_list(value: UserList) -> Page:
+    rows = tuple(
+        (
+            user.name,
+            user.role,
+            user.access,
+            user.author,
+            plain_time(user.issued_at),
+            plain_time(user.expires_at),
+        )
+        for user in value.users
+    )
+    return Page((Section(table=Table(("name", "role", "access", "given by", "given at", "expires at"), rows)),))
+
+
+def _session_list(value: SessionList) -> Page:
+    signed_in = tuple((one.id, one.name, one.role, one.source, one.began_at, one.ends_at) for one in value.sessions)
+    return Page((Section(table=Table(("id", "name", "role", "from", "signed in at", "ends at"), signed_in)),))
 
 
 def _operations(found: OperationList) -> Page:
@@ -472,3 +435,53 @@ def _set_ready_condition(one: GroupSetView) -> str:
     if one.startup_delay_s:
         words += f", plus {one.startup_delay_s} s"
     return f"{words}; all other groups wait for this set" if one.is_global else words
+
+
+def _entry(kind: type[V], page: Callable[[V], Page]) -> dict[type[Value], Callable[[Any], Page]]:
+    """Let mypy check that the function takes this type of view."""
+    return {kind: page}
+
+
+_PAGES: Final = {
+    **_entry(ClusterStatus, _cluster),
+    **_entry(ClusterCertificateView, _certificate),
+    **_entry(JobRunList, lambda value: _table_page(_job_runs(value))),
+    **_entry(NodeList, lambda value: _table_page(_nodes(value.nodes))),
+    **_entry(GroupList, _group_list),
+    **_entry(ResourceList, _resource_list),
+    **_entry(CheckList, _checks),
+    **_entry(CheckView, _checks),
+    **_entry(AlertReceiverList, receivers_page),
+    **_entry(AlertReceiverView, receiver_page),
+    **_entry(AlertList, alerts_page),
+    **_entry(AlertTest, alert_test_page),
+    **_entry(FenceDeviceList, _fencing),
+    **_entry(FenceDeviceView, _fencing),
+    **_entry(FenceTest, _fencing),
+    **_entry(NetworkList, lambda value: _table_page(network_table(value.networks))),
+    **_entry(InterfaceList, lambda value: _table_page(interface_table(value.interfaces))),
+    **_entry(PathMatrix, matrix_page),
+    **_entry(NetworkView, network_page),
+    **_entry(InterfaceView, interface_page),
+    **_entry(NodeView, _node),
+    **_entry(GroupView, _group),
+    **_entry(ResourceView, _resource),
+    **_entry(GroupExplanation, group_page),
+    **_entry(Preview, preview_page),
+    **_entry(Forecast, forecast_page),
+    **_entry(NodeExplanation, node_page),
+    **_entry(ResourceExplanation, resource_page),
+    **_entry(IncidentView, incident_page),
+    **_entry(IncidentList, incident_list_page),
+    **_entry(QuorumView, _quorum),
+    **_entry(NewToken, _new_token),
+    **_entry(TypeList, _type_list),
+    **_entry(TypeCheckResult, _type_checks),
+    **_entry(TypeView, _resource_type),
+    **_entry(TokenList, lambda value: _table_page(_tokens(value))),
+    **_entry(UserList, _user_list),
+    **_entry(SessionList, _session_list),
+    **_entry(OperationList, _operations),
+    **_entry(GroupSetList, lambda value: _table_page(_sets(value.sets))),
+    **_entry(GroupSetView, lambda value: _table_page(_sets((value,)))),
+}

@@ -8,7 +8,7 @@ this connection. The sentinel loads this module, so this module uses only Python
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, Final, Protocol
@@ -293,73 +293,70 @@ def _report(raw: dict[str, Any]) -> Report:
     )
 
 
+def _suspend_limits(raw: dict[str, Any]) -> SuspendLimits:
+    groups = (GroupLimit(str(one), float(most_s), tuple(map(str, own))) for one, most_s, own in raw["groups"])
+    return SuspendLimits(tuple(groups))
+
+
+def _peer_addresses(raw: dict[str, Any]) -> Peers:
+    return Peers(
+        {int(node): dict(where) for node, where in raw["addresses"].items()},
+        {int(node): str(where) for node, where in raw["fabric"].items()},
+        {str(network): int(metric) for network, metric in raw["metrics"].items()},
+        int(raw["history_length"]),
+    )
+
+
+def _pace(raw: dict[str, Any]) -> Pace:
+    return Pace(
+        Timings(**{name: float(seconds) for name, seconds in raw["timings"].items()}),
+        {int(node): (float(beat), float(silence)) for node, (beat, silence) in raw.get("peers", {}).items()},
+    )
+
+
+def _paths(raw: dict[str, Any]) -> Paths:
+    stalled = tuple(raw.get("stalled_services", ()))
+    return Paths(tuple(_path(path) for path in raw["paths"]), tuple(raw["duplicate_nodes"]), stalled)
+
+
+def _processes(raw: dict[str, Any]) -> Processes:
+    running = {str(name): int(pid) for name, pid in raw["running"].items()}
+    return Processes(running, str(raw["request"]), str(raw["cannot_suspend"]))
+
+
+_DECODERS: Final[dict[str, Callable[[dict[str, Any]], ToSentinel | ToService]]] = {
+    "Order": _order,
+    "Report": _report,
+    "Renewal": lambda raw: Renewal(**raw),
+    "SuspendLimits": _suspend_limits,
+    "Progress": lambda _: Progress(),
+    "Peers": _peer_addresses,
+    "Pace": _pace,
+    "Paths": _paths,
+    "MemberProgress": lambda raw: MemberProgress(_log(raw["log"]), bool(raw["in_use"]), bool(raw["led"])),
+    "HeartbeatKeys": lambda _: HeartbeatKeys(),
+    "RunProcess": lambda raw: RunProcess(raw["name"], tuple(raw["argv"])),
+    "RunHost": lambda raw: RunHost(**raw),
+    "RunConsole": lambda _: RunConsole(),
+    "RestartProcess": lambda raw: RestartProcess(raw["name"]),
+    "CarryOutDrill": lambda raw: CarryOutDrill(str(raw["kind"]), str(raw["resource"]), int(raw["duration_ms"])),
+    "CopyState": lambda _: CopyState(),
+    "ReplaceProgram": lambda raw: ReplaceProgram(str(raw["python"]), str(raw["request"])),
+    "StateCopied": lambda raw: StateCopied(str(raw["problem"])),
+    "EndProcess": lambda raw: EndProcess(raw["name"]),
+    "ServiceEnds": lambda raw: ServiceEnds(bool(raw["stop_node"]), str(raw["archive_state"]), bool(raw["restart"])),
+    "StopNode": lambda _: StopNode(),
+    "Processes": _processes,
+}
+
+
 def decode(line: bytes) -> ToSentinel | ToService:
     """Return the message in a line of JSON. Raises BadLine."""
     try:
         kind, raw = json.loads(line)
-        match kind:
-            case "Order":
-                return _order(raw)
-            case "Report":
-                return _report(raw)
-            case "Renewal":
-                return Renewal(**raw)
-            case "SuspendLimits":
-                groups = (
-                    GroupLimit(str(one), float(most_s), tuple(map(str, own))) for one, most_s, own in raw["groups"]
-                )
-                return SuspendLimits(tuple(groups))
-            case "Progress":
-                return Progress()
-            case "Peers":
-                return Peers(
-                    {int(node): dict(where) for node, where in raw["addresses"].items()},
-                    {int(node): str(where) for node, where in raw["fabric"].items()},
-                    {str(network): int(metric) for network, metric in raw["metrics"].items()},
-                    int(raw["history_length"]),
-                )
-            case "Pace":
-                return Pace(
-                    Timings(**{name: float(seconds) for name, seconds in raw["timings"].items()}),
-                    {
-                        int(node): (float(beat), float(silence))
-                        for node, (beat, silence) in raw.get("peers", {}).items()
-                    },
-                )
-            case "Paths":
-                stalled = tuple(raw.get("stalled_services", ()))
-                return Paths(tuple(_path(path) for path in raw["paths"]), tuple(raw["duplicate_nodes"]), stalled)
-            case "MemberProgress":
-                return MemberProgress(_log(raw["log"]), bool(raw["in_use"]), bool(raw["led"]))
-            case "HeartbeatKeys":
-                return HeartbeatKeys()
-            case "RunProcess":
-                return RunProcess(raw["name"], tuple(raw["argv"]))
-            case "RunHost":
-                return RunHost(**raw)
-            case "RunConsole":
-                return RunConsole()
-            case "RestartProcess":
-                return RestartProcess(raw["name"])
-            case "CarryOutDrill":
-                return CarryOutDrill(str(raw["kind"]), str(raw["resource"]), int(raw["duration_ms"]))
-            case "CopyState":
-                return CopyState()
-            case "ReplaceProgram":
-                return ReplaceProgram(str(raw["python"]), str(raw["request"]))
-            case "StateCopied":
-                return StateCopied(str(raw["problem"]))
-            case "EndProcess":
-                return EndProcess(raw["name"])
-            case "ServiceEnds":
-                return ServiceEnds(bool(raw["stop_node"]), str(raw["archive_state"]), bool(raw["restart"]))
-            case "StopNode":
-                return StopNode()
-            case "Processes":
-                running = {str(name): int(pid) for name, pid in raw["running"].items()}
-                return Processes(running, str(raw["request"]), str(raw["cannot_suspend"]))
-            case _:
-                raise BadLine(f"unknown message {kind!r}")
+        if kind not in _DECODERS:
+            raise BadLine(f"unknown message {kind!r}")
+        return _DECODERS[kind](raw)
     except (ValueError, TypeError, KeyError, AttributeError, ArithmeticError, RecursionError) as problem:
         raise BadLine(str(problem)) from problem
 

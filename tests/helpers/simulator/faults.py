@@ -53,10 +53,32 @@ def inject(cluster: SimCluster, fault: Fault) -> None:
 
 
 def _to_node(cluster: SimCluster, node: SimNode, fault: Fault) -> None:
-    now, duration_s = cluster.now, fault.duration_s
+    duration_s = fault.duration_s
     match fault.kind:
         case "power_off":
             node.power_off()
+        case "freeze_node":
+            node.freeze(duration_s)
+        case "suspend_node":
+            node.suspend(duration_s)
+        case "delay_heartbeats":
+            cluster.attacker.delay(node.number, fault.network or cluster.options.networks[0], duration_s)
+        case "lose_large_packets":
+            cluster.media.small_ports.add((node.number, fault.network or cluster.options.networks[0]))
+        case "fail_resource":
+            node.host.fail_resource()
+        case "leave" | "leave_for_good" if node.service.loop is not None:
+            node.service.loop.leave()
+            node.service.step()
+            after_s = 1.0 + duration_s if fault.kind == "leave" else 2.0
+            node.after(after_s, lambda: _switch_off(cluster, node, again=fault.kind == "leave"))
+        case _:
+            _to_process(cluster, node, fault)
+
+
+def _to_process(cluster: SimCluster, node: SimNode, fault: Fault) -> None:
+    now, duration_s = cluster.now, fault.duration_s
+    match fault.kind:
         case "kill_service" | "break_channel":
             node.service.die()
         case "kill_sentinel":
@@ -71,10 +93,6 @@ def _to_node(cluster: SimCluster, node: SimNode, fault: Fault) -> None:
             node.pause("sentinel", duration_s)
         case "pause_host":
             node.pause("host", duration_s)
-        case "freeze_node":
-            node.freeze(duration_s)
-        case "suspend_node":
-            node.suspend(duration_s)
         case "kill_storage_process":
             node.storage_process.die()
         case "break_host":
@@ -83,17 +101,6 @@ def _to_node(cluster: SimCluster, node: SimNode, fault: Fault) -> None:
             node.host.lose_next_command = True
         case "stall_channel":
             node.channel.stall(now + duration_s)
-        case "delay_heartbeats":
-            cluster.attacker.delay(node.number, fault.network or cluster.options.networks[0], duration_s)
-        case "lose_large_packets":
-            cluster.media.small_ports.add((node.number, fault.network or cluster.options.networks[0]))
-        case "fail_resource":
-            node.host.fail_resource()
-        case "leave" | "leave_for_good" if node.service.loop is not None:
-            node.service.loop.leave()
-            node.service.step()
-            after_s = 1.0 + duration_s if fault.kind == "leave" else 2.0
-            node.after(after_s, lambda: _switch_off(cluster, node, again=fault.kind == "leave"))
         case _:
             pass
 

@@ -260,13 +260,17 @@ class SimSentinel:
         self._look_at_paths(loop, now)
         if loop.watchdog_s and loop.lease.safe(now):
             self._watchdog.signal()
+        self._tell_checker(loop, now)
+        self._set_timer(loop.deadline())
+
+    def _tell_checker(self, loop: SentinelLoop, now: float) -> None:
+        """Tell the checker whether this node acts as the coordinator."""
         if loop.lease.acting(now) and not self._thaw_is_due:
-            self._checker.acts(machine.number, loop.lease.order.epoch, self._timeline.now)
+            self._checker.acts(self._machine.number, loop.lease.order.epoch, self._timeline.now)
             if now >= loop.lease._store_role_until:  # only because all nodes acknowledge it
                 self._timeline.counts[(4, "by all who are up")] += 1
         else:
-            self._checker.acts_no_more(machine.number)
-        self._set_timer(loop.deadline())
+            self._checker.acts_no_more(self._machine.number)
 
     def _look_at_paths(self, loop: SentinelLoop, now: float) -> None:
         """Move the routes of database connections, and report the paths to the service, as `node.sentinel` does."""

@@ -98,7 +98,7 @@ def _decode(data: bytes, kind: type[AnyMessage], at: int, end: int) -> AnyMessag
         elif form != _NUMBER:
             raise ValueError(f"etcd has no fields of form {form}")
         if at > end:
-            break
+            raise ValueError("a field is longer than its message")
         if tag not in readers:
             continue
         name, field_kind, names, is_repeated = readers[tag]
@@ -115,8 +115,6 @@ def _decode(data: bytes, kind: type[AnyMessage], at: int, end: int) -> AnyMessag
             repeated.setdefault(name, []).append(item)
         else:
             values[name] = item
-    if at != end:
-        raise ValueError("a field is longer than its message")
     for name, items in repeated.items():
         values[name] = tuple(items)
     return kind(**values)

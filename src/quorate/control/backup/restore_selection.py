@@ -215,12 +215,31 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
     key, value = entry.key, entry.value
     if len(value) > CHUNK_BYTES:
         raise Damaged(key, f"it has {len(value)} bytes, more than the database accepts")
+    if key.startswith(keys.SPEC):
+        _read_specification(wanted, key, value)
+    elif key.startswith(keys.INTENT_GROUP):
+        intent = decode(value, GroupIntent, key)
+        wanted.intents[key.removeprefix(keys.INTENT_GROUP)] = replace(intent, fail={}, accepted_loss=None)
+    elif key.startswith(keys.GROUP_DATA):
+        wanted.data[key.removeprefix(keys.GROUP_DATA)] = decode(value, GroupData, key)
+    elif key.startswith(keys.STORED_VALUES):
+        stored = decode(value, GroupData, key)
+        kept = {name: one for name, one in stored.keys.items() if name != BACKUP_RECORD}  # the original may still run
+        wanted.values[key.removeprefix(keys.STORED_VALUES)] = replace(stored, keys=kept)
+    elif key.startswith(keys.CHECKPOINT_DATA):
+        wanted.chunks[key] = value
+    elif key.startswith(keys.CHECKPOINT):
+        of, _, own = key.removeprefix(keys.CHECKPOINT).partition("/")
+        wanted.saved[of, own] = decode(value, CheckpointState, key)
+
+
+def _read_specification(wanted: BackupContents, key: str, value: bytes) -> None:
     if key == keys.SPEC_CLUSTER:
         wanted.cluster = decode(value, ClusterSpec, key)
     elif key == keys.SPEC_FAULT_DOMAINS:
         wanted.fault_domains = decode(value, FaultDomainTree, key)
-        if any(name != one.name.casefold() for name, one in wanted.fault_domains.domains.items()):
-            raise Damaged(key, "it is not a valid record of fault domains")
+        domains = wanted.fault_domains.domains
+        _require(all(name == one.name.casefold() for name, one in domains.items()), key, "fault domains")
     elif key == keys.SPEC_QUORUM:
         wanted.quorum = decode(value, QuorumSpec, key)
     elif key.startswith(keys.SPEC_NODE):
@@ -234,42 +253,30 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
     elif key.startswith(keys.SPEC_SET):
         group_set = decode(value, GroupSetSpec, key)
         wanted.sets[_own(key, keys.SPEC_SET, group_set.id)] = group_set
-    elif key.startswith(keys.INTENT_GROUP):
-        intent = decode(value, GroupIntent, key)
-        wanted.intents[key.removeprefix(keys.INTENT_GROUP)] = replace(intent, fail={}, accepted_loss=None)
+    elif key.startswith(keys.SPEC_NETWORK):
+        wanted.networks.append(decode(value, NetworkSpec, key))
     elif key.startswith(keys.SPEC_FENCE):
         device = decode(value, FenceDevice, key)
-        if key != keys.SPEC_FENCE + device.name.casefold() or not all(_NUMBER.fullmatch(node) for node in device.plugs):
-            raise Damaged(key, "it is not a valid record of a fence device")
+        _require(key == keys.SPEC_FENCE + device.name.casefold(), key, "a fence device")
+        _require(all(map(_NUMBER.fullmatch, device.plugs)), key, "a fence device")
         wanted.fences[key] = device
     elif key.startswith(keys.SPEC_ALERT):
         receiver = decode(value, AlertReceiver, key)
-        if key != keys.SPEC_ALERT + receiver.name.casefold():
-            raise Damaged(key, "it is not a valid record of an alert receiver")
+        _require(key == keys.SPEC_ALERT + receiver.name.casefold(), key, "an alert receiver")
         wanted.receivers[key] = receiver
     elif key.startswith(keys.SPEC_CHECK):
         check = decode(value, CheckSpec, key)
-        if key != keys.SPEC_CHECK + check.name.casefold():
-            raise Damaged(key, "it is not a valid record of a check")
+        _require(key == keys.SPEC_CHECK + check.name.casefold(), key, "a check")
         wanted.checks[key] = check
     elif key.startswith(keys.SPEC_TYPE):
         registered = decode(value, RegisteredType, key)
-        if key != keys.SPEC_TYPE + registered.name:
-            raise Damaged(key, "it is not a valid record of a resource type")
+        _require(key == keys.SPEC_TYPE + registered.name, key, "a resource type")
         wanted.types[registered.name] = registered
-    elif key.startswith(keys.GROUP_DATA):
-        wanted.data[key.removeprefix(keys.GROUP_DATA)] = decode(value, GroupData, key)
-    elif key.startswith(keys.STORED_VALUES):
-        stored = decode(value, GroupData, key)
-        kept = {name: one for name, one in stored.keys.items() if name != BACKUP_RECORD}  # the original may still run
-        wanted.values[key.removeprefix(keys.STORED_VALUES)] = replace(stored, keys=kept)
-    elif key.startswith(keys.CHECKPOINT_DATA):
-        wanted.chunks[key] = value
-    elif key.startswith(keys.CHECKPOINT):
-        of, _, own = key.removeprefix(keys.CHECKPOINT).partition("/")
-        wanted.saved[of, own] = decode(value, CheckpointState, key)
-    elif key.startswith(keys.SPEC_NETWORK):
-        wanted.networks.append(decode(value, NetworkSpec, key))
+
+
+def _require(is_valid: bool, key: str, what: str) -> None:
+    if not is_valid:
+        raise Damaged(key, f"it is not a valid record of {what}")
 
 
 def _own(key: str, prefix: str, own: str) -> str:

@@ -224,27 +224,11 @@ def _change_object(target: WantedState, now: Value, wanted: Value) -> Iterator[S
         return
     match now, wanted:
         case ClusterSpec(), ClusterSpec():
-            values = _differing(now, wanted, CLUSTER_PROPERTIES)
-            if values:
-                yield _step(cluster.change_cluster, PropertyChange(properties=values))
-            if now.name != wanted.name:
-                yield _step(cluster.rename_cluster, NewName(name=wanted.name))
+            yield from _change_cluster(now, wanted)
         case NodeSpec(), NodeSpec():
-            if now.name != wanted.name:
-                yield _step(nodes.rename_node, str(now.node), NewName(name=wanted.name))
-            node_values = _differing(now, wanted, NODE_PROPERTIES)
-            if node_values:
-                yield _step(node_properties.change_node, str(now.node), PropertyChange(properties=node_values))
+            yield from _change_node(now, wanted)
         case GroupSpec(), GroupSpec():
-            if now.name != wanted.name:
-                yield _step(groups.rename_group, now.id, NewName(name=wanted.name))
-            property_changes = _differing(now, wanted, GROUP_PROPERTIES)
-            if now.preferred_owners != wanted.preferred_owners:
-                property_changes["preferred_owners"] = list(_nodes(target.view, wanted.preferred_owners))
-            if property_changes:
-                yield _step(groups.change_group, now.id, PropertyChange(properties=property_changes))
-            if now.depends_on != wanted.depends_on:
-                yield _group_dependency(wanted)
+            yield from _change_group(target, now, wanted)
         case GroupSetSpec(), GroupSetSpec():
             yield lambda view, change_context: group_sets.change_set(
                 view, now.id, _set_request(view, wanted), change_context
@@ -280,16 +264,48 @@ def _change_object(target: WantedState, now: Value, wanted: Value) -> Iterator[S
         case NetworkSpec(), NetworkSpec():
             yield from _network(target.view, now, wanted)
         case ResourceSpec(), ResourceSpec():
-            if now.name != wanted.name:
-                yield _step(resources.rename_resource, now.id, NewName(name=wanted.name))
-            if now.group != wanted.group:
-                yield _step(resource_moves.move_to_group, now.id, MoveResourceRequest(group=wanted.group))
-            yield lambda view, change_context: resource_writing.change_resource(
-                view, now.id, _resource_change(target, view, now, wanted), change_context
-            )
-            yield from _checkpoints(now.id, now.checkpoints, wanted.checkpoints)
+            yield from _change_resource(target, now, wanted)
         case _:
             return
+
+
+def _change_cluster(now: ClusterSpec, wanted: ClusterSpec) -> Iterator[Step]:
+    values = _differing(now, wanted, CLUSTER_PROPERTIES)
+    if values:
+        yield _step(cluster.change_cluster, PropertyChange(properties=values))
+    if now.name != wanted.name:
+        yield _step(cluster.rename_cluster, NewName(name=wanted.name))
+
+
+def _change_node(now: NodeSpec, wanted: NodeSpec) -> Iterator[Step]:
+    if now.name != wanted.name:
+        yield _step(nodes.rename_node, str(now.node), NewName(name=wanted.name))
+    values = _differing(now, wanted, NODE_PROPERTIES)
+    if values:
+        yield _step(node_properties.change_node, str(now.node), PropertyChange(properties=values))
+
+
+def _change_group(target: WantedState, now: GroupSpec, wanted: GroupSpec) -> Iterator[Step]:
+    if now.name != wanted.name:
+        yield _step(groups.rename_group, now.id, NewName(name=wanted.name))
+    values = _differing(now, wanted, GROUP_PROPERTIES)
+    if now.preferred_owners != wanted.preferred_owners:
+        values["preferred_owners"] = list(_nodes(target.view, wanted.preferred_owners))
+    if values:
+        yield _step(groups.change_group, now.id, PropertyChange(properties=values))
+    if now.depends_on != wanted.depends_on:
+        yield _group_dependency(wanted)
+
+
+def _change_resource(target: WantedState, now: ResourceSpec, wanted: ResourceSpec) -> Iterator[Step]:
+    if now.name != wanted.name:
+        yield _step(resources.rename_resource, now.id, NewName(name=wanted.name))
+    if now.group != wanted.group:
+        yield _step(resource_moves.move_to_group, now.id, MoveResourceRequest(group=wanted.group))
+    yield lambda view, change_context: resource_writing.change_resource(
+        view, now.id, _resource_change(target, view, now, wanted), change_context
+    )
+    yield from _checkpoints(now.id, now.checkpoints, wanted.checkpoints)
 
 
 def _group_dependency(wanted: GroupSpec) -> Step:

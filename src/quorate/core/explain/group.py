@@ -251,14 +251,12 @@ def _obstacles(
     the statements of which this sentence consists, or none if the resource merely waits.
     """
     view, name = placement_state.view, group.name
-    intent = view.intent(group.id)
-    members = view.resources_of.get(group.id, {})
-    if not members:
+    if not view.resources_of.get(group.id):
         return ["it has no resources"], [f"quorate resource create NAME --group {shlex.quote(name)} --type TYPE"]
     sentences: list[str] = []
     remedies: list[str] = []
     _explain_failed_stops(view, group, assignment, sentences, remedies, resource_steps)
-    if not sentences and not wants_online(intent):
+    if not sentences and not wants_online(view.intent(group.id)):
         return ["it was stopped, or has never been started"], [f"quorate group start {shlex.quote(name)}"]
     _explain_replicas(view, group, assignment, sentences, remedies, of_owner=True)
     if view.authority.coordinator is None:
@@ -273,22 +271,7 @@ def _obstacles(
     member = view.authority.members.get(assignment.owner)
     owner = node_name(view, assignment.owner)
     if member is None or member.record.state != "up":
-        sentences.append(f"its node {owner} is down")
-        waits = missing_proof(view, group.id)
-        delay = wait_after_forming(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
-        if waits is None and delay is not None and delay.next_check_s is not None:
-            left = time_span(delay.next_check_s - placement_state.wall_s)
-            sentences.append(f"it waits up to {left}")
-            remedies.append(f"start it now: quorate group start {shlex.quote(name)}")
-            remedies += steps_to_bring_node_up(view, delay.waits[0].node, placement_state.wall_s)
-        elif waits is None:
-            _explain_placement(placement_state, group, sentences, remedies)
-        else:
-            sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has ended there"
-            sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
-            remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
-            is_ending = assignment.owner in view.ending_nodes
-            remedies.append(f"or reboot {owner}: systemctl reboot" if is_ending else f"or start {owner} again")
+        _explain_down_owner(placement_state, group, assignment, sentences, remedies)
         return sentences, remedies
     if assignment.owner in view.lapsed_nodes:
         sentences.append(f"its node {owner} has no lease")
@@ -312,12 +295,53 @@ def _obstacles(
         return sentences, remedies
     if assignment.phase == "hold":
         return _explain_hold(placement_state, group, assignment, sentences, remedies)
+    _explain_resources(placement_state, group, assignment, sentences, remedies, resource_steps, parts)
+    return sentences, remedies
+
+
+def _explain_down_owner(
+    placement_state: PlacementState, group: GroupSpec, assignment: Assignment, sentences: list[str], remedies: list[str]
+) -> None:
+    """Add why no other node has taken over from an owner that is down."""
+    view, name = placement_state.view, group.name
+    owner = node_name(view, assignment.owner)
+    sentences.append(f"its node {owner} is down")
+    waits = missing_proof(view, group.id)
+    delay = wait_after_forming(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
+    if waits is None and delay is not None and delay.next_check_s is not None:
+        left = time_span(delay.next_check_s - placement_state.wall_s)
+        sentences.append(f"it waits up to {left}")
+        remedies.append(f"start it now: quorate group start {shlex.quote(name)}")
+        remedies += steps_to_bring_node_up(view, delay.waits[0].node, placement_state.wall_s)
+    elif waits is None:
+        _explain_placement(placement_state, group, sentences, remedies)
+    else:
+        sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has ended there"
+        sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
+        remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
+        is_ending = assignment.owner in view.ending_nodes
+        remedies.append(f"or reboot {owner}: systemctl reboot" if is_ending else f"or start {owner} again")
+
+
+def _explain_resources(
+    placement_state: PlacementState,
+    group: GroupSpec,
+    assignment: Assignment,
+    sentences: list[str],
+    remedies: list[str],
+    resource_steps: dict[str, tuple[str, ...]],
+    parts: dict[str, tuple[str, ...]],
+) -> None:
+    """Add why resources are not online, although the owner is up and should run the group."""
+    view, name = placement_state.view, group.name
+    owner = node_name(view, assignment.owner)
+    intent = view.intent(group.id)
     if (waits_for_data := waits_for_first_data(view, assignment)) is not None:
         sentences.append(in_words(view, waits_for_data))
         remedies += steps_to_first_data(view, group, waits_for_data)
     fact = view.fact(assignment)
     movable = place(placement_state, group, "move", without=frozenset({assignment.owner})).best is not None
-    for resource in members.values():
+    for resource in view.resources_of[group.id].values():
         state = fact.resources.get(resource.id) if fact is not None else None
         if state is not None and state.awaits_check:
             sentences.append(f"the health check of resource {resource.name} {check_words(resource, state)}")
@@ -341,7 +365,6 @@ def _obstacles(
         )
     remedies += _steps_for_unfit_owner(placement_state, group, assignment.owner) if sentences else []
     sentences += _explain_failover_limit(placement_state, group, assignment, fact, remedies, resource_steps)
-    return sentences, remedies
 
 
 def _explain_replicas(

@@ -282,7 +282,7 @@ def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: 
     return []
 
 
-def _has_form(form: PropertyForm, text: str) -> bool:
+def _has_form(form: PropertyForm, text: str) -> bool:  # noqa: C901 - one flat case for each form; mypy misses none
     match form:
         case PropertyForm.ANY:
             return True
@@ -291,17 +291,11 @@ def _has_form(form: PropertyForm, text: str) -> bool:
         case PropertyForm.IP_ADDRESS:
             return _is_host_address(text, ipaddress.ip_address)
         case PropertyForm.IPV4_MASK:
-            try:
-                return "." in text and ipaddress.IPv4Network(f"0.0.0.0/{text}").prefixlen < 32
-            except ValueError:
-                return False
+            return _is_mask(text)
         case PropertyForm.ABSOLUTE_PATH:
             return text.startswith("/")
         case PropertyForm.COMMAND_LINE:
-            try:
-                return bool(shlex.split(text))
-            except ValueError:
-                return False
+            return _is_command_line(text)
         case PropertyForm.ENVIRONMENT:
             return text.find("=") > 0
         case PropertyForm.SETTING:
@@ -343,6 +337,20 @@ def _shell_word(text: str) -> str:
     return (
         words[0] if words[0] in _SHELL_COMMANDS else next((word for word in words if _SHELL_WORD.fullmatch(word)), "")
     )
+
+
+def _is_mask(text: str) -> bool:
+    try:
+        return "." in text and ipaddress.IPv4Network(f"0.0.0.0/{text}").prefixlen < 32
+    except ValueError:
+        return False
+
+
+def _is_command_line(text: str) -> bool:
+    try:
+        return bool(shlex.split(text))
+    except ValueError:
+        return False
 
 
 def _is_network(text: str) -> bool:

@@ -413,6 +413,12 @@ class Sentinel:
                 self.loop.member_log(member_log, now, in_use=in_use, led=led)
             case channel.HeartbeatKeys():
                 self._network.use_keys(self.file_paths.heartbeat_key.read_bytes())
+            case _:
+                self._handle_process_command(message, now)
+
+    def _handle_process_command(self, message: channel.ToSentinel | channel.ToService, now: float) -> None:
+        """Start, end or replace processes of this node, as the service asks."""
+        match message:
             case channel.RunProcess(name=name, argv=argv):
                 self._processes.children.keep(name, argv, now, essential=True)
             case channel.RunHost(name=name):

@@ -97,26 +97,17 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
         case CallReturned(call, problem):
             return _call_returned(resource, problem, now_s) if call is awaited_call(resource.phase) else (resource, ())
         case StopFailed(detail):
-            if resource.phase is not Phase.TERMINATING or resource.shown.state is ReportedState.UNABLE_TO_STOP:
-                return resource, ()
-            return _with_status(resource, ResourceStatus(ReportedState.UNABLE_TO_STOP, detail), now_s), (Show(),)
+            return _stop_failed(resource, detail, now_s)
         case Progress(detail, number):
-            if resource.phase not in (Phase.STARTING, Phase.STOPPING) or (detail, number) == resource.last_report:
-                return resource, ()
-            resource = replace(resource, last_report=(detail, number), shown=replace(resource.shown, detail=detail))
-            return replace(resource, checkpoint=resource.checkpoint + 1, silent_since_s=now_s), (Show(),)
+            return _progress_reported(resource, detail, number, now_s)
         case FailureReported(kind, detail):
             return _failure_reported(resource, kind, detail, now_s)
         case Suspected():
             return _suspected(resource)
         case FailureCleared():
-            if resource.phase is not Phase.ONLINE or resource.shown.failure is None:
-                return resource, ()
-            return replace(resource, shown=ResourceStatus(ReportedState.ONLINE)), (Show(),)
+            return _failure_cleared(resource)
         case Locked(reason):
-            if resource.phase is Phase.OFFLINE or resource.locked == reason:
-                return resource, ()
-            return replace(resource, locked=reason), (Show(),)
+            return _locked(resource, reason)
         case MaintenanceChanged(on):
             return _maintenance_changed(resource, now_s, on=on)
         case CheckReturned():
@@ -125,6 +116,31 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
             return _tick(resource, now_s)
         case _ as unreachable:
             assert_never(unreachable)
+
+
+def _stop_failed(resource: HostedResource, detail: str, now_s: float) -> Step:
+    if resource.phase is not Phase.TERMINATING or resource.shown.state is ReportedState.UNABLE_TO_STOP:
+        return resource, ()
+    return _with_status(resource, ResourceStatus(ReportedState.UNABLE_TO_STOP, detail), now_s), (Show(),)
+
+
+def _progress_reported(resource: HostedResource, detail: str, number: int | None, now_s: float) -> Step:
+    if resource.phase not in (Phase.STARTING, Phase.STOPPING) or (detail, number) == resource.last_report:
+        return resource, ()
+    resource = replace(resource, last_report=(detail, number), shown=replace(resource.shown, detail=detail))
+    return replace(resource, checkpoint=resource.checkpoint + 1, silent_since_s=now_s), (Show(),)
+
+
+def _failure_cleared(resource: HostedResource) -> Step:
+    if resource.phase is not Phase.ONLINE or resource.shown.failure is None:
+        return resource, ()
+    return replace(resource, shown=ResourceStatus(ReportedState.ONLINE)), (Show(),)
+
+
+def _locked(resource: HostedResource, reason: str) -> Step:
+    if resource.phase is Phase.OFFLINE or resource.locked == reason:
+        return resource, ()
+    return replace(resource, locked=reason), (Show(),)
 
 
 def _with_status(resource: HostedResource, shown: ResourceStatus, now_s: float) -> HostedResource:

@@ -107,8 +107,6 @@ class ReplicatedDatabase:
         node = self.nodes[self.chance.choice(list(self.nodes))]
         what = self.chance.choices(list(WEIGHTS), cum_weights=self.weights)[0]
         match what:
-            case "hang" | "wake":
-                node.hangs = what == "hang"
             case "coordinate":
                 self.reader = self.records if self.chance.random() < 0.7 else self.reader
                 self.coordinate(lost=False)
@@ -119,6 +117,28 @@ class ReplicatedDatabase:
                 self.accepted.accept(self.records, self.nodes, self.acknowledged)
             case "move":
                 self._change(self.reader, phase="stop", to=self.chance.choice(list(self.nodes)))
+            case "late" if self.late:
+                self._execute(self.late.pop(self.chance.randrange(len(self.late))))
+            case "deliver":
+                self.deliver()
+            case "order" if node.primary is not None and node.primary.ordered is not None:
+                self._use(node.primary, node.primary.ordered)
+            case "stream" | "write" if node.up:
+                (self.stream if what == "stream" else self.write)(node)
+            case "step" if node.up and not node.hangs:
+                if self.chance.random() < 0.7 and node.number not in self.cut:
+                    node.view = self.records
+                    self.policies.inform(node.number)
+                self.step(node)
+                if self.chance.random() < 0.7:
+                    self.report(node)
+            case _:
+                self._fault_or_repair(what, node)
+
+    def _fault_or_repair(self, what: str, node: Node) -> None:
+        match what:
+            case "hang" | "wake":
+                node.hangs = what == "hang"
             case "power off" | "crash":
                 node.up, node.hangs = what == "crash", node.hangs and what == "crash"
                 self.end_processes(node)
@@ -132,23 +152,8 @@ class ReplicatedDatabase:
                 self.cut.add(node.number)
             case "heal":
                 self.cut.clear()
-            case "late" if self.late:
-                self._execute(self.late.pop(self.chance.randrange(len(self.late))))
-            case "deliver":
-                self.deliver()
-            case "order" if node.primary is not None and node.primary.ordered is not None:
-                self._use(node.primary, node.primary.ordered)
             case "old disk":
                 self._put_disk_back(node)
-            case "stream" | "write" if node.up:
-                (self.stream if what == "stream" else self.write)(node)
-            case "step" if node.up and not node.hangs:
-                if self.chance.random() < 0.7 and node.number not in self.cut:
-                    node.view = self.records
-                    self.policies.inform(node.number)
-                self.step(node)
-                if self.chance.random() < 0.7:
-                    self.report(node)
             case _:
                 pass
 
