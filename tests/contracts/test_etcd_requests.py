@@ -55,6 +55,7 @@ from quorate.adapters.etcd.messages import (
 )
 from quorate.adapters.etcd.protobuf import encode
 from quorate.core.authority.timings import WIDE
+from quorate.model.base import replace
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 
@@ -389,7 +390,7 @@ async def test_fields_have_the_numbers_of_etcd(member: EtcdMembers, etcd_client:
     url = member.client_url("a")
     status, shown = await etcd_client.status(url), in_json("/v3/maintenance/status", Status)
     changing = {"dbSize": 0, "dbSizeInUse": 0}
-    assert msgspec.structs.replace(status, **changing) == msgspec.structs.replace(shown, **changing)
+    assert replace(status, **changing) == replace(shown, **changing)
     assert 0 < status.dbSizeInUse <= status.dbSize
     listed = in_json("/v3/cluster/member/list", MemberListResponse)
     assert await etcd_client.members() == listed.members

@@ -7,7 +7,6 @@ import signal
 from collections.abc import Iterator
 from pathlib import Path
 
-import msgspec
 import pytest
 from real_nodes.host_under_test import (
     HostUnderTest,
@@ -17,6 +16,7 @@ from real_nodes.host_under_test import (
     processes_with,
 )
 
+from quorate.model.base import replace
 from quorate.wire.host_channel import (
     Close,
     Control,
@@ -75,7 +75,7 @@ def test_embedded_failure_can_recover_and_a_lock_ends_when_the_resource_stops(ho
 @pytest.mark.root
 def test_type_hears_of_a_deletion_although_its_host_is_ended_at_once(host: HostUnderTest, tmp_path: Path) -> None:
     service, heard = host.connect(), tmp_path / "heard"
-    bring_online(service, msgspec.structs.replace(open_misbehaving("HearsEverything"), properties={"file": str(heard)}))
+    bring_online(service, replace(open_misbehaving("HearsEverything"), properties={"file": str(heard)}))
     service.send(Close("r", deleted=True))
     host.process.terminate()
     assert host.wait() == 0
@@ -88,10 +88,10 @@ def test_type_is_notified_of_a_new_name_group_or_dependency_and_of_its_deletion(
     service = host.connect()
     first = open_misbehaving("HearsEverything", group_id="g", group="web", depends_on={"1": "disk"})
     bring_online(service, first)
-    renamed = msgspec.structs.replace(first, name="db")
-    other = msgspec.structs.replace(renamed, depends_on={"2": "addr", "3": "log"})
-    moved = msgspec.structs.replace(other, group_id="h", group="mail")
-    same = msgspec.structs.replace(moved, group="post", depends_on={"2": "address", "3": "log"})
+    renamed = replace(first, name="db")
+    other = replace(renamed, depends_on={"2": "addr", "3": "log"})
+    moved = replace(other, group_id="h", group="mail")
+    same = replace(moved, group="post", depends_on={"2": "address", "3": "log"})
     service.send(renamed, other, moved, same, Close("r", deleted=True))
     service.until(lambda report: isinstance(report, LogRecord) and report.text == "closed")
     heard = [one.text for one in service.seen if isinstance(one, LogRecord) and one.text.startswith("heard")]
@@ -135,7 +135,7 @@ def test_resource_in_maintenance_does_not_fail_until_the_maintenance_ends(host: 
     service = host.connect()
     spec = open_program("sleep 86400", looks_alive_poll_interval_ms=50, is_alive_poll_interval_ms=50)
     bring_online(service, spec)
-    service.send(msgspec.structs.replace(spec, maintained=True))
+    service.send(replace(spec, maintained=True))
     begun = service.state(ReportedState.ONLINE)
     assert begun.maintained
     (program,) = processes_with("QUORATE_RESOURCE=r\0")
@@ -149,7 +149,7 @@ def test_resource_in_maintenance_does_not_fail_until_the_maintenance_ends(host: 
     failed = service.state(ReportedState.FAILED)
     assert not failed.maintained
     bring_online(service, spec, 2)
-    service.send(msgspec.structs.replace(spec, maintained=True), Offline("r", 2))
+    service.send(replace(spec, maintained=True), Offline("r", 2))
     assert not service.state(ReportedState.OFFLINE).maintained, "it ends with what runs"
 
 

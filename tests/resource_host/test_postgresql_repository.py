@@ -15,9 +15,9 @@ from typing import Any
 import msgspec
 import pytest
 from lookalikes import lookalike
-from msgspec.structs import replace
 from servers.postgresql_programs import DEFAULTS
 
+from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
 from quorate.resources.postgresql.backups.backups import ARCHIVER, Backups, is_verification_due

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import msgspec
 import pytest
 from servers.postgresql_programs import DEFAULTS
 
+from quorate.model.base import replace
 from quorate.resources.packages import install_step
 from quorate.resources.postgresql.programs import NoPrograms, find_programs
 
@@ -40,7 +40,7 @@ def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newes
 
 def test_named_folder_of_postgresql_is_the_only_one_that_is_used(tmp_path: Path) -> None:
     install(tmp_path / "usr/bin", "15")
-    settings = msgspec.structs.replace(DEFAULTS, program_folder=str(own := tmp_path / "opt/bin"))
+    settings = replace(DEFAULTS, program_folder=str(own := tmp_path / "opt/bin"))
     with pytest.raises(NoPrograms, match="opt/bin has none of PostgreSQL 15 to 18"):
         find_programs(settings, "", tmp_path)
     install(own, "18")

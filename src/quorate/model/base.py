@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 from functools import cache
 from types import GenericAlias, UnionType
-from typing import Any, Final, TypeVar, Union, dataclass_transform, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Final, TypeVar, Union, dataclass_transform, get_args, get_origin
 
 import msgspec
 from msgspec import field as field  # noqa: PLC0414 - for the modules that define values
@@ -48,12 +48,18 @@ class Damaged(ValueError):
         self.where = where
 
 
-V = TypeVar("V", bound=msgspec.Struct)
+if TYPE_CHECKING:
+    # mypy checks the names and types of the fields only for this function. It takes structs for dataclasses.
+    from dataclasses import replace as replace  # noqa: PLC0414
+else:
 
+    def replace(value: T, /, **changes: object) -> T:
+        """Return a copy of a struct or dataclass with some fields changed."""
+        if isinstance(value, msgspec.Struct):
+            return msgspec.structs.replace(value, **changes)  # noqa: TID251
+        import dataclasses  # everyday commands do not load this module
 
-def replace(value: V, /, **changes: object) -> V:
-    """Return a copy of the value with some fields changed. Dataclasses need `dataclasses.replace` instead."""
-    return msgspec.structs.replace(value, **changes)
+        return dataclasses.replace(value, **changes)
 
 
 @cache

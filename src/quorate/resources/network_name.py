@@ -19,6 +19,7 @@ from typing import ClassVar, Final
 
 import msgspec
 
+from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.packages import install_step
@@ -208,9 +209,7 @@ class NetworkName(ResourceType):
         last = [self._published.address] if self._published is not None and self._published.address in every else []
         here = [address for address in every if len(every) == 1 or self.context.addresses.is_on_node(address)]
         chosen = (here or last or every)[0]
-        return msgspec.structs.replace(
-            settings, address=chosen, other_addresses=[one for one in every if one != chosen]
-        )
+        return replace(settings, address=chosen, other_addresses=[one for one in every if one != chosen])
 
     async def _publish(self, settings: Settings) -> None:
         """Start to update the record in the background."""

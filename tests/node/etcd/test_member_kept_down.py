@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from in_memory.data_files import write_data_file, write_log
 from in_memory.task_context import REPORT, GivenContext
-from msgspec import structs
 
 from quorate.core.authority.messages import Heard, Peer
+from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import MemberLog
@@ -31,7 +30,7 @@ def member_age(folder: Path, answers: list[bool | None], nodes: int = 3, third_v
     """Return the age check of a member. Each answer shows if the database lacks changes; None means no answer."""
     numbers = range(1, nodes + 1)
     context = GivenContext(nodes=[NodeSpec(node=node, name=f"n{node}", votes=1) for node in numbers], root=folder)
-    context.replica = structs.replace(context.replica, quorum=QuorumSpec(votes=third_vote))
+    context.replica = replace(context.replica, quorum=QuorumSpec(votes=third_vote))
     context.file_paths.store.mkdir(parents=True, exist_ok=True)
     context.report = replace(REPORT, heard=tuple(map(working, numbers[1:])))  # the sentinel does not report again
 

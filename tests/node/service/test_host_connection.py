@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import TypeVar
 
 import pytest
-from msgspec.structs import replace
 
 from quorate.core.group_run import BringOnline, End, Respecify, TakeOffline
+from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.outputs import SHARED, host_of
 from quorate.node.service.host_connection import HostConnection, RelatedNames, open_message

@@ -10,10 +10,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from msgspec.structs import replace
-
 from quorate.files.paths import locate_file, write_file
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import Server

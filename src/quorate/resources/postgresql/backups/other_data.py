@@ -8,11 +8,9 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, TypeVar
 
-from msgspec.structs import replace
-
 from quorate.files.mounts import mount_of
 from quorate.files.paths import flush_folder, locate_file, read_start
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import FoundData
 from quorate.resources.postgresql.folders import DISK_LIMIT_S, INCOMPLETE, Folders, data_version
 from quorate.resources.postgresql.manifest import Settings

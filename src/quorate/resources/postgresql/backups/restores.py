@@ -11,10 +11,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
-from msgspec.structs import replace
-
 from quorate.files.paths import locate_file
-from quorate.model.base import encode
+from quorate.model.base import encode, replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, FoundData, RestoreTarget
 from quorate.resources.postgresql.backups.catalog import Backup, History
 from quorate.resources.postgresql.backups.choice import Choice, choose
