@@ -20,6 +20,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, PORT, WEB_SERVER, Scenario, group_processes
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 LAB: Final = "bench-keepalived"
 SETTINGS: Final = f"""
@@ -45,6 +46,7 @@ vrrp_instance web {{
 }}
 """
 """With equal priorities, two nodes can take the address at once. Then clients wait five seconds more."""
+STOP: Final = read_script(__file__, "stop-keepalived")
 
 
 def boot(lab: Lab, node: str) -> None:
@@ -83,7 +85,7 @@ def main() -> None:
         for node in NODES:
             boot(lab, node)
         faults: dict[str, Callable[[str], object]] = {
-            "planned move": lambda node: run(lab, node, "sh", "-c", "kill $(cat /run/keepalived.pid)"),
+            "planned move": lambda node: run(lab, node, *shell_command(STOP)),
             "crash of the web server": lambda node: backends.kill(group_processes(lab, lab.machine(node))),
             "power loss, owner does not lead the store": lab.power_off,
         }

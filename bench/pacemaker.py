@@ -36,6 +36,7 @@ from other_clusters import LIMIT_S, NODES, first_answer_ms, machines, outage_ms,
 from quorate.lab import backends
 from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, GROUP, PORT, WEB_SERVER, Scenario
+from quorate.runtime.shell_scripts import read_script, shell_command
 from server_start import server_start_ms
 
 LAB: Final = "bench-pacemaker"
@@ -64,35 +65,11 @@ nodelist {{
 
 SHORT_TOKEN: Final = "token: 1000\n    token_coefficient: 0"
 
-FENCE_AGENT: Final = """#!/bin/sh
-grep -q action=metadata || exit 0
-echo '<resource-agent name="fence_bench"><parameters/><actions><action name="off"/></actions></resource-agent>'
-"""
+FENCE_AGENT: Final = read_script(__file__, "fence-agent")
 
-SERVER_AGENT: Final = f"""#!/bin/sh
-file=/run/server.pid
-runs() {{ [ -f $file ] && read -r pid <$file && kill -0 "$pid"; }}
-case $1 in
-start) setsid {" ".join(WEB_SERVER)} {ADDRESS} {PORT} >/dev/null 2>&1 & echo $! >$file ;;
-stop) runs && kill -KILL "$pid"; rm -f $file ;;
-monitor) runs || exit 7 ;;
-meta-data) echo '<resource-agent name="server"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
-*) exit 3 ;;
-esac
-"""
-"""The resource agent of the web server. Debian's agent `anything` would add up to a second to each stop."""
+SERVER_AGENT: Final = read_script(__file__, "server-agent", WEB_SERVER=" ".join(WEB_SERVER), ADDRESS=ADDRESS, PORT=PORT)
 
-BOOT: Final = f"""
-mount -t tmpfs shm /dev/shm
-mount -t overlay -o lowerdir={SHARED_POINT}/fence:/usr/sbin overlay /usr/sbin
-mount -t overlay -o lowerdir={SHARED_POINT}/ocf:/usr/lib/ocf/resource.d overlay /usr/lib/ocf/resource.d
-rm -f /var/lib/pacemaker/cib/* /var/lib/corosync/*
-mkdir /run/resource-agents
-cp {SHARED_POINT}/corosync.conf /etc/corosync/
-corosync
-exec pacemakerd
-"""
-"""The commands that start a node. Only the machine sees these mounts and its changes in /etc and /var/lib."""
+BOOT: Final = read_script(__file__, "boot-pacemaker", SHARED_POINT=SHARED_POINT)
 
 CONFIGURATION: Final = f"""
 <configuration>
@@ -135,7 +112,7 @@ class Pacemaker:
         (self._shared / "corosync.conf").write_text(COROSYNC.format(shared=SHARED_POINT, nodes=nodes, token=token))
         for name, text in (("fence/fence_bench", FENCE_AGENT), ("ocf/bench/server", SERVER_AGENT)):
             (self._shared / name).parent.mkdir(parents=True)
-            (self._shared / name).write_text(text)
+            (self._shared / name).write_text(f"#!/bin/sh\n{text}\n")
             (self._shared / name).chmod(0o755)
         self._run("corosync-keygen", "--key-file", f"{SHARED_POINT}/key")
 
@@ -143,7 +120,7 @@ class Pacemaker:
         """Start three nodes and the web server. Return the seconds until all nodes were online."""
         began_s = time.monotonic()
         for node in NODES:
-            start(self._lab, node, "sh", "-ec", BOOT)
+            start(self._lab, node, *shell_command(BOOT))
         self._until_all_online()
         took_s = time.monotonic() - began_s
         self._add(CONFIGURATION)
@@ -241,7 +218,7 @@ class Pacemaker:
         self._place(owner)
         found_ms = outage_ms(self._scenario, lambda: self._lab.power_off(owner))
         self._lab.power_on(owner, program=None)
-        start(self._lab, owner, "sh", "-ec", BOOT)
+        start(self._lab, owner, *shell_command(BOOT))
         self._until_all_online()
         self._settle()
         return found_ms

@@ -21,6 +21,7 @@ from other_clusters import LIMIT_S, NODES, machines, pause_at_random, require, r
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import Scenario
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import read_script, shell_command
 from replicated_database import Database
 
 LAB: Final = "bench-patroni"
@@ -31,10 +32,7 @@ PROFILES: Final = {
 """The times of Patroni in seconds: its defaults, and the smallest values that its documentation allows."""
 HOME: Final = "/var/lib/quorate/patroni"
 """The folder for the data. A lab machine keeps only /var/lib/quorate when it loses power."""
-BOOT: Final = f"""
-install -d -o postgres {HOME}
-HOME={HOME} exec setpriv --reuid postgres --regid postgres --init-groups patroni {SHARED_POINT}/$(hostname).yml
-"""
+BOOT: Final = read_script(__file__, "boot-patroni", HOME=HOME, SHARED_POINT=SHARED_POINT)
 
 
 class Patroni(Database):
@@ -51,10 +49,10 @@ class Patroni(Database):
         for node in NODES:
             (lab.folder / SHARED_FOLDER / f"{node}.yml").write_text(json.dumps(self._settings(node, hosts[node], etcd)))
         # A replica that starts before the primary is ready waits for a whole round of Patroni's loop.
-        start(lab, NODES[0], "sh", "-ec", BOOT)
+        start(lab, NODES[0], *shell_command(BOOT))
         scenario.until("Patroni has a primary", lambda: bool(self._members("Leader")), LIMIT_S)
         for node in NODES[1:]:
-            start(lab, node, "sh", "-ec", BOOT)
+            start(lab, node, *shell_command(BOOT))
         self._create_table()
 
     @override
@@ -71,7 +69,7 @@ class Patroni(Database):
         self._lab.power_on(node, program=None)
         # Patroni did not rewind the former primary in this lab. Its return is not measured, so it gets a new copy.
         run(self._lab, node, "rm", "-rf", f"{HOME}/data")
-        start(self._lab, node, "sh", "-ec", BOOT)
+        start(self._lab, node, *shell_command(BOOT))
 
     @override
     def _until_whole(self) -> None:

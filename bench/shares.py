@@ -25,6 +25,7 @@ from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.lab.shared_disks import SharedDisks, path
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 LAB: Final = "bench-shares"
 GROUP: Final = "files"
@@ -57,6 +58,7 @@ for _ in range(5):
 print(sorted(times)[2])
 """
 """Measures on the owner how long the server alone takes from its start until it accepts a connection."""
+PREPARE: Final = read_script(__file__, "prepare-share")
 
 
 @dataclass(frozen=True)
@@ -76,8 +78,7 @@ def set_up(scenario: Scenario, grace_s: int) -> None:
     disks = SharedDisks(scenario.lab, (GROUP,))
     for number in (1, 2):
         disks.attach(number)
-    prepare = f"mkdir /run/files; mount {path(GROUP)} /run/files; mkdir -m 777 {FOLDER}; umount /run/files"
-    run(scenario, 1, "sh", "-ec", prepare)
+    run(scenario, 1, *shell_command(PREPARE, path(GROUP), FOLDER))
     types = {
         "disk": ("File System", f"device={path(GROUP)}", "mount_point=/run/files"),
         "share": ("NFS Share", f"folder={FOLDER}", "clients=10.77.9.0/24", f"grace_s={grace_s}"),

@@ -23,6 +23,7 @@ from typing import Final
 from quorate.files.control_groups import control_group_folder, kill_processes_in
 from quorate.files.paths import locate_file, make_folder, write_file
 from quorate.runtime.process_setup import tool_environment
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 PERMISSIONS: Final = Path("/run/quorate/may-run")
 STOP_LISTS: Final = Path("/run/quorate/must-stop")
@@ -49,7 +50,7 @@ _BLOCK_TEXT: Final = """\
 [Unit]
 ConditionPathExists=!{path}
 """
-_KILL_UNTIL_REMOVED: Final = 'while [ -e "$1" ]; do echo 1 >"$1/cgroup.kill"; sleep 0.02; done 2>/dev/null'
+_KILL_UNTIL_REMOVED: Final = read_script(__file__, "kill-until-removed")
 
 
 def take_control(members: Mapping[str, Iterable[str]]) -> bool:
@@ -156,5 +157,5 @@ def end_unit(unit: str, control_group: str) -> int:
     folder = control_group_folder(control_group)
     if not kill_processes_in(folder):
         return -1
-    arguments = ("sh", "-c", _KILL_UNTIL_REMOVED, "sh", str(folder))
+    arguments = shell_command(_KILL_UNTIL_REMOVED, str(folder))
     return os.pidfd_open(os.posix_spawn("/bin/sh", arguments, {"PATH": os.defpath}))  # noqa: TID251 - for the sentinel

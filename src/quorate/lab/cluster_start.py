@@ -23,6 +23,7 @@ from quorate.lab.plan import CLIENT_NETWORK, CLUSTER_NETWORKS, LabError, Machine
 from quorate.lab.qemu import CONSOLE_LOG
 from quorate.lab.virtual_machines import VirtualMachines
 from quorate.node.config.paths import ROOT_ENVIRONMENT
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 READY_LIMIT_S: Final = 30.0
 COMMAND_LIMIT_S: Final = 60.0
@@ -33,6 +34,8 @@ FREE_CORES: Final = 0.3
 RUN_LOG: Final = "node.log"
 
 Say = Callable[[str], None]
+_ENABLE_NODE: Final = read_script(__file__, "enable-node")
+_WRITE_SETTINGS: Final = read_script(__file__, "write-settings")
 
 
 def idle_cores(seconds: float) -> float:
@@ -153,7 +156,7 @@ class Recipe:
         On a machine with systemd, the node also starts at each boot.
         """
         if self.plan.systemd:
-            words = ("sh", "-c", "systemctl enable --now quorate && sync /etc/systemd/system/multi-user.target.wants")
+            words = shell_command(_ENABLE_NODE)
             done = backends.run(self.backend, machine, words, limit_s=self._limit_s, capture=True)
             if done.returncode:
                 raise self._failure(machine, words, done)
@@ -181,8 +184,7 @@ class Recipe:
         if not lines:
             return
         root = self.backend.environment(machine).get(ROOT_ENVIRONMENT, "")
-        script = 'mkdir -p "$1" && cd "$1" && printf "%s\\n" "$2" >node.toml && sync node.toml .'
-        words = ("sh", "-c", script, "sh", f"{root}/etc/quorate", "\n".join(lines))
+        words = shell_command(_WRITE_SETTINGS, f"{root}/etc/quorate", "\n".join(lines))
         done = backends.run(self.backend, machine, words, limit_s=self._limit_s)
         if done.returncode:
             raise self._failure(machine, ("sh",), done)

@@ -23,8 +23,9 @@ from quorate.lab.plan import HIDDEN, LEDGER_FILE, MACHINE_ENVIRONMENT, SWITCH, L
 from quorate.lab.switch import Switch
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
+from quorate.runtime.shell_scripts import read_script, shell_command
 
-_JOIN: Final = 'echo $$ >"$1/cgroup.procs" || exit 125; shift; exec "$@"'
+_JOIN: Final = read_script(__file__, "join-cgroup")
 _EVERYTHING: Final = ("--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup")
 _COMMANDS: Final = "commands"
 """The control group for commands on a machine with systemd, whose own control group may contain no processes."""
@@ -206,4 +207,4 @@ class Namespaces(SharedKernel):
 
 def in_group(group: Path, words: Sequence[str]) -> list[str]:
     """Return a command that joins a control group and then runs `words`."""
-    return ["sh", "-c", _JOIN, "lab", str(group), *words]
+    return list(shell_command(_JOIN, str(group), *words))

@@ -19,6 +19,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.ledger import Ledger
 from quorate.lab.plan import LEDGER_FILE, LabError, Machine
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 POINT: Final = "/run/disks"
 """The folder in which every machine sees the disks by their names."""
@@ -26,9 +27,7 @@ SIZE_BYTES: Final = 512 << 20
 """The size of a disk. Its file grows only with the data that are written."""
 COMMAND_LIMIT_S: Final = 60.0
 
-_SHOW: Final = """[ -b "$2" ] || mknod -m 660 "$2" b "$3" "$4"
-mkdir -p "${1%/*}" && ln -sfn "$2" "$1"
-"""
+_SHOW: Final = read_script(__file__, "show-disk")
 
 
 def path(disk: str) -> str:
@@ -58,7 +57,7 @@ class SharedDisks:
         for disk, image in self._images.items():
             device = devices[disk] = _run("losetup", "--find", "--show", str(image))
             number = file_systems.device_number(device)
-            words = ("sh", "-ec", _SHOW, "sh", path(disk), device, str(os.major(number)), str(os.minor(number)))
+            words = shell_command(_SHOW, path(disk), device, str(os.major(number)), str(os.minor(number)))
             done = backends.run(
                 self.lab.backend, self.lab.machine(machine), words, limit_s=COMMAND_LIMIT_S, capture=True
             )

@@ -15,6 +15,7 @@ from typing import Final
 
 from quorate.lab.backends import Cut, error_text
 from quorate.lab.plan import LabError, Machine, Network
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 Inside = Callable[[Sequence[str]], list[str]]
 """A function that gets a command, and returns another command that runs the first one with the network of a machine."""
@@ -28,6 +29,8 @@ table bridge lab {
     }
 }
 """
+_UNFILTER_BRIDGES: Final = read_script(__file__, "unfilter-bridges")
+_SKIP_DAD: Final = read_script(__file__, "skip-dad")
 
 
 class Switch:
@@ -40,8 +43,7 @@ class Switch:
         """Make the bridges of all networks, and a packet filter that drops nothing yet."""
         # Some kernels also check frames on bridges with the IP filters of this computer. Switch these checks off for
         # the lab.
-        quiet = "for f in /proc/sys/net/bridge/bridge-nf-call-*; do [ -e $f ] && echo 0 >$f; done; true"
-        _execute(self._inside(["sh", "-c", quiet]))
+        _execute(self._inside(shell_command(_UNFILTER_BRIDGES)))
         lines = ["link set lo up"]
         for network in networks:
             lines.append(f"link add name {network.bridge} type bridge stp_state 0 forward_delay 0 mcast_snooping 0")
@@ -61,8 +63,7 @@ class Switch:
         )
         # Do not check if link-local addresses are in use, because a new machine would wait for seconds until the check
         # is done.
-        quick = "echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad; echo 0 >/proc/sys/net/ipv6/conf/all/accept_dad"
-        _execute(there(["sh", "-c", quick + "; true"]))
+        _execute(there(shell_command(_SKIP_DAD)))
         lines = ["link set lo up"]
         for network in machine.networks:
             lines.append(f"addr add {network.address(machine.host)}/24 dev {network.interface}")

@@ -24,6 +24,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.packages import install_step
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Program, Sandbox
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
@@ -37,8 +38,7 @@ UPDATE_LIMIT_S: Final = 15
 """Seconds that `nsupdate` waits for the DNS server."""
 CALL_LIMIT_MS: Final = 20_000
 
-SCRIPT: Final = f"""{{ printf 'key %s\\n' "$TSIG_KEY"; printf '%s\\n' "$1"; }} | nsupdate -t {UPDATE_LIMIT_S}"""
-"""Gives the key to `nsupdate` as standard input, because every user can see the arguments of a program."""
+SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=UPDATE_LIMIT_S)
 PROGRAM_MISSING: Final = 127
 """The exit code of a shell that does not find a program."""
 
@@ -255,7 +255,7 @@ class NetworkName(ResourceType):
         try:
             key = "".join(str(await self.context.secret("key")).split())
             program = Program(
-                arguments=("/bin/sh", "-c", SCRIPT, "nsupdate", commands),
+                arguments=shell_command(SCRIPT, commands),
                 environment={"TSIG_KEY": f"{settings.key_algorithm}:{settings.key_name} {key}"},
                 user="",  # other users cannot read the environment
                 uses_cluster=False,

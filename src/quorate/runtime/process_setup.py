@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.runtime import proxy
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 NICE: Final = -10
 """The nice value of the service and the database: they get about nine times the share of an ordinary process."""
@@ -39,7 +40,7 @@ _FOR_QUORATE: Final = (
     "ETCD_UNSUPPORTED_ARCH",
 )
 _FOR_OBJECT_STORES: Final = ("AWS_*", "AZURE_*", "IDENTITY_*", "MSI_*")
-_LEAVE_NODE: Final = '{ [ -z "$0" ] || echo 0 >"$0/cgroup.procs"; echo 0 >/proc/self/oom_score_adj; } 2>&-; exec "$@"'
+_LEAVE_NODE: Final = read_script(__file__, "leave-node")
 
 
 def _passed_on(*patterns: str) -> dict[str, str]:
@@ -99,7 +100,7 @@ def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tupl
     nice = 0 if is_urgent else max(0, -os.getpriority(os.PRIO_PROCESS, 0))
     cgroup = "" if is_urgent else os.environ.get(TOOLS_CGROUP, "")
     if nice or cgroup:
-        words += ("/bin/sh", "-c", _LEAVE_NODE, cgroup)
+        words += shell_command(_LEAVE_NODE, cgroup)
     if account is not None and os.geteuid() == 0:
         words += ("setpriv", f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}", "--clear-groups", "--")
     # nice comes last: setpriv has root's capabilities until its exec, so it could run a file that the user may not.

@@ -25,6 +25,7 @@ from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
 from quorate.model.base import LocalValue, decode, encode
 from quorate.model.problems import quoted
 from quorate.model.resources.resource_type import Manifest
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.objects import GroupView
 from quorate.schema.resource_types import TypeCheck
@@ -45,10 +46,8 @@ FIRST_ATTEMPTS: Final = 3
 """How often the first number is written at most. Nothing has failed yet at this time."""
 FIRST_READ_LIMIT_S: Final = 2.0
 
-_WRITE_EACH: Final = (
-    f'while read -r NUMBER; do export NUMBER; timeout {WRITE_LIMIT_S} sh -c "$1" >&2 </dev/null && echo yes || '
-    "{ echo no; sleep 0.1; }; done"
-)
+_WRITE_EACH: Final = read_script(__file__, "write-each", WRITE_LIMIT_S=WRITE_LIMIT_S)
+_INSTALL: Final = read_script(__file__, "install")
 
 
 class ClientCommands(LocalValue, kw_only=True):
@@ -82,11 +81,11 @@ class Clients:
             thread.join()
 
     def _command(self, *words: str) -> list[str]:
-        own = ("env", f"ADDRESS={self._address}", "sh", "-c")
+        own = ("env", f"ADDRESS={self._address}")
         return self._lab.backend.command(self._lab.machine("client"), (*own, *words))
 
     def _write(self) -> None:
-        words = self._command(_WRITE_EACH, "sh", self._commands.write)
+        words = self._command(*shell_command(_WRITE_EACH, self._commands.write))
         with (
             contextlib.suppress(BrokenPipeError),  # the check was interrupted, and the machine is already removed
             (self._lab.folder / "clients.log").open("ab") as log,
@@ -113,7 +112,7 @@ class Clients:
         """Write one number, and return it. Raise LabError if the command fails again and again."""
         problem = ""
         for number in itertools.islice(self._numbers, FIRST_ATTEMPTS):
-            done = self._run(f'NUMBER={number} timeout {WRITE_LIMIT_S} sh -c "$1"', "sh", self._commands.write)
+            done = self._run(f"NUMBER={number}", "timeout", str(WRITE_LIMIT_S), "sh", "-c", self._commands.write)
             if done.returncode == 0:
                 return number
             problem = backends.error_text(done)
@@ -126,7 +125,7 @@ class Clients:
     def _read(self, limit_s: float) -> set[int]:
         """Return the numbers that the database has. Repeat a command that fails for `limit_s`, then raise LabError."""
         deadline_s = time.monotonic() + limit_s
-        while (done := self._run(self._commands.read)).returncode != 0:
+        while (done := self._run("sh", "-c", self._commands.read)).returncode != 0:
             if time.monotonic() > deadline_s:
                 raise LabError("check_client_failed", option="--read", problem=backends.error_text(done))
             time.sleep(0.2)
@@ -300,8 +299,7 @@ def check_replicas(
         scenario.bring_up()
         scenario.allow_repeated_failures()
         for machine in lab.plan.node_machines if file is not None else ():
-            script = 'install -D --mode=644 "$1" "$2" && sync --file-system "$2"'
-            words = ("sh", "-c", script, "sh", str(file), f"/etc/quorate/types/{manifest.name}.py")
+            words = shell_command(_INSTALL, str(file), f"/etc/quorate/types/{manifest.name}.py")
             backends.run(lab.backend, machine, words, capture=True).check_returncode()
         create_group(scenario, manifest, options)
         clients = Clients(lab, commands, ADDRESS)

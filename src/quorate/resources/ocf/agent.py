@@ -37,6 +37,7 @@ from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import number_property
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
@@ -109,6 +110,7 @@ NEED_NO_DISK: Final = frozenset(ADDRESS_PARAMETERS) | {
 
 Others can take a missing file for a stopped service: without its XML file, VirtualDomain leaves the machine running.
 """
+FIND_ADDRESS: Final = read_script(__file__, "find-address")
 
 
 class OcfAgent(SandboxedService):
@@ -152,7 +154,7 @@ class OcfAgent(SandboxedService):
         if may_use_disk and name not in NEED_NO_DISK:
             raise ResourceFailed("its stop proves nothing, because its files may have gone with a disk of the cluster")
         if address := self.context.properties.get(ADDRESS_PARAMETERS.get(name, "")):
-            words = ("/bin/sh", "-c", 'ip -oneline address show to "$0"', str(address))
+            words = shell_command(FIND_ADDRESS, str(address))
             found = await self._run(words, await self._environment("stop", 0, is_probe=False), ADDRESS_CHECK_MS)
             if found.exit_code != 0 or any(line.split()[1:2] != ["lo"] for line in found.output.splitlines()):
                 raise ResourceFailed(f"the address {address} is still on this node, although stop has succeeded")

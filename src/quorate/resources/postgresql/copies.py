@@ -15,11 +15,12 @@ from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
-from quorate.resources.postgresql.server import REQUIRE_NO_LOCK, STANDBY_MARK, Server
+from quorate.resources.postgresql.server import STANDBY_MARK, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
 from quorate.resources.postgresql.slots import FAILOVER_SLOTS, create_slot
 from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_PROGRESS, IS_PRIMARY, TABLESPACES
 from quorate.runtime.clock import running_time_s
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd
 from quorate.sdk.replicated_type import Replica
@@ -33,18 +34,10 @@ LONGEST_PAUSE_S: Final = 300.0
 """The pause after a failed copy doubles up to this time. Each copy costs the primary a checkpoint."""
 PROGRESS_S: Final = 2.0
 """Seconds between two questions how far a copy is."""
-EMPTY: Final = 'for folder; do [ ! -e "$folder" ] || find "$folder/" -mindepth 1 -delete || exit; done'
-MAKE_TABLESPACES: Final = """data=$1; shift
-for folder; do
-    [ -d "$folder" ] || readlink "$data"/pg_tblspc/* | grep -qxF -- "$folder" || mkdir -p -m 700 "$folder" || exit
-done"""
-"""Creates the folders of new tablespaces. If the folder of a known one is missing, a disk is probably not mounted."""
-REMOVE_FILES: Final = f"""data=$1; shift
-{REQUIRE_NO_LOCK}
-cd "$data" && rm -f "$@" """
-RECOVER: Final = f"""data=$1 own=$2
-"$3" --single -D "$data" -c config_file="$own/{MAIN}" postgres </dev/null"""
-"""Lets PostgreSQL read its log to the end, and write a checkpoint."""
+EMPTY: Final = read_script(__file__, "empty")
+MAKE_TABLESPACES: Final = read_script(__file__, "make-tablespaces")
+REMOVE_FILES: Final = read_script(__file__, "remove-files")
+RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN)
 
 
 class Copies:
@@ -99,9 +92,7 @@ class Copies:
         """Create the folders of the primary's new tablespaces. Without them, a standby ends. Raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
             folders = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
-            end = await self._server.run(
-                "/bin/sh", "-c", MAKE_TABLESPACES, "sh", self._server.settings.data_folder, *folders
-            )
+            end = await self._server.run(*shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *folders))
             if end.exit_code != 0:
                 user = self._server.settings.user
                 raise ResourceFailed(f"a tablespace needs an empty folder that belongs to {user} ({end.text})")
@@ -223,17 +214,17 @@ class Copies:
     async def _unlock(self, *files: str) -> None:
         """Remove an old lock and these files from the data folder. Raise ResourceProblem if a server runs there."""
         await self._server.remove_old_lock()
-        end = await self._server.run("/bin/sh", "-c", REMOVE_FILES, "sh", self._server.settings.data_folder, *files)
+        end = await self._server.run(*shell_command(REMOVE_FILES, self._server.settings.data_folder, *files))
         if end.exit_code != 0:
             raise ResourceFailed(end.text)
 
     async def _empty(self, detail: str, folders: tuple[str, ...]) -> None:
         await self._server.require_unused(self._server.settings)  # such a server can be why pg_rewind has failed
-        await self._run(detail, "/bin/sh", "-c", EMPTY, "sh", *folders)
+        await self._run(detail, *shell_command(EMPTY, *folders))
 
     async def _recover(self) -> CallEnd:
         folders = (self._server.settings.data_folder, str(self._folders.run))
-        return await self._run("reading the log", "/bin/sh", "-c", RECOVER, "sh", *folders, self._server.program)
+        return await self._run("reading the log", *shell_command(RECOVER, *folders, self._server.program))
 
     async def _copy(self, primary: Replica, source: str, folders: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings

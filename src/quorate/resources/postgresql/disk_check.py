@@ -11,6 +11,7 @@ from typing import Final
 
 from quorate.resources.postgresql.server import Server
 from quorate.runtime.clock import running_time_s
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
@@ -18,16 +19,7 @@ from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 INTERVAL_S: Final = 5.0
 NO_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
 """A program that waits for a disk cannot be killed anyway."""
-WRITE: Final = """cd "$1" || exit 0
-for folder in . pg_wal pg_tblspc/*/PG_"$(cat PG_VERSION)"_*; do
-    [ -d "$folder" ] || continue
-    { rm -f "$folder/pgsql_tmp.quorate"; dd if=PG_VERSION conv=fsync status=none; } > "$folder/pgsql_tmp.quorate"
-done"""
-"""Removes each file before it writes to it, so that a power loss seldom leaves one.
-
-Programs that copy the database leave out files whose names begin with pgsql_tmp. In a tablespace, the file lies in the
-subfolder of the database, because a new copy deletes nothing else.
-"""
+WRITE: Final = read_script(__file__, "check-disks")
 _FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
 """A full disk is not among them, because `FullDisk` judges it."""
 
@@ -51,7 +43,7 @@ class DiskCheck:
         with contextlib.suppress(FacilityError, ResourceProblem):
             if self._server.running:
                 folder = self._server.settings.data_folder
-                end = await self._server.run("/bin/sh", "-c", WRITE, "sh", folder, limit_ms=NO_LIMIT_MS)
+                end = await self._server.run(*shell_command(WRITE, folder), limit_ms=NO_LIMIT_MS)
                 self._error = next((fault for fault in _FAULTS if fault in end.output), "")
 
     def stop(self) -> None:

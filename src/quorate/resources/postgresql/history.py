@@ -12,13 +12,12 @@ from typing import Final
 
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.server import Server
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 
 ATTEMPTS: Final = 3
 """How often the archive must refuse a file, although it takes others. Then it has a file of this name already."""
-OFFER: Final = """cd "$1/pg_wal" || exit
-if [ ! -s "$2" ]; then printf %s "$3" >"$2.new" && sync "$2.new" && mv "$2.new" "$2" || exit; fi
-rm -f "archive_status/$2.done" && touch "archive_status/$2.ready" """
+OFFER: Final = read_script(__file__, "offer-history")
 
 
 def file_name(timeline: int) -> str:
@@ -82,7 +81,7 @@ class HistoryArchive:
     async def _offer(self, timeline: int, history: str, *, is_marked: bool) -> None:
         if not is_marked:
             folder, text = self._server.settings.data_folder, earlier_history(history, timeline)
-            end = await self._server.run("/bin/sh", "-c", OFFER, "sh", folder, file_name(timeline), text)
+            end = await self._server.run(*shell_command(OFFER, folder, file_name(timeline), text))
             if end.exit_code != 0:
                 raise ResourceFailed(f"{file_name(timeline)} cannot be prepared for the archive: {end.text}")
             await self._server.query(statements.RELOAD)  # otherwise the archiver sleeps for up to a minute

@@ -9,6 +9,7 @@ from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.copies import EMPTY
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.server import Server
+from quorate.runtime.shell_scripts import shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 
 SEGMENT_MIB: Final = "4"
@@ -23,7 +24,7 @@ async def create_database(context: Context, folders: Folders, server: Server) ->
     was_interrupted = not (await folders.look(settings)).is_complete
     places = await folders.begin_copy(settings)
     if was_interrupted:
-        await server.run("/bin/sh", "-c", EMPTY, "sh", *places)
+        await server.run(*shell_command(EMPTY, *places))
     usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", SEGMENT_MIB)
     log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
     fixed = ("--pgdata", settings.data_folder, "--username", settings.user, *log)

@@ -10,9 +10,10 @@ from typing import Final
 
 from quorate.resources.postgresql.log_end import ServerLog
 from quorate.resources.postgresql.server import STANDBY_MARK, Server
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
-MARK: Final = f'cd "$1" && touch {STANDBY_MARK} && sync .'
+MARK: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARK)
 
 
 def older_copy(server: Server) -> CannotComeOnlineHere:
@@ -35,5 +36,5 @@ async def check_recovered(server: Server, log: ServerLog, reached: tuple[int, ..
     if state.position.order < reached:
         await server.kill()
         if not standby:  # the recovery has written entries where the real log has others
-            await server.run("/bin/sh", "-c", MARK, "sh", server.settings.data_folder)
+            await server.run(*shell_command(MARK, server.settings.data_folder))
         raise older_copy(server)

@@ -47,6 +47,7 @@ from quorate.resources.postgresql.trial import check_values
 from quorate.resources.program_checks import check_program
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceFailed, ResourceProblem
@@ -62,8 +63,7 @@ With seven waiting programs for each processor, a server needed at most 0.3 s.
 INTERVAL_S: Final = 0.01
 SLOTS_S: Final = 10.0
 """Seconds between two checks if a standby has copies of all logical slots."""
-BEFORE_PROMOTION: Final = f'cd "$1" && shift && rm -f {STANDBY_MARK} && for file; do touch "pg_wal/$file"; done'
-"""Also creates the history files of unused timelines. PostgreSQL takes the first number that has no such file."""
+BEFORE_PROMOTION: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARK)
 
 
 class Postgresql(ReplicatedType):
@@ -469,9 +469,7 @@ class Postgresql(ReplicatedType):
                 f"the database has the timeline {former}, so the generation {generation} is too low"
             )
         unused = (file_name(number) for number in range(former + 1, generation))
-        end = await self._server.run(
-            "/bin/sh", "-c", BEFORE_PROMOTION, "sh", self._server.settings.data_folder, *unused
-        )
+        end = await self._server.run(*shell_command(BEFORE_PROMOTION, self._server.settings.data_folder, *unused))
         if end.exit_code != 0:
             raise ResourceFailed(f"the promotion cannot be prepared: {end.text}")
         await self._setting.load_credentials()

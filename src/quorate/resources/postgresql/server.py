@@ -28,6 +28,7 @@ from quorate.resources.postgresql.tls import ALL_AUTHORITIES, AUTHORITIES, files
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
 from quorate.resources.server_processes import ServerKey
 from quorate.runtime.clock import running_time_s
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
@@ -46,53 +47,20 @@ STANDBY_MARK: Final = "quorate.standby"
 file `standby.signal`. So the mark alone says that the data have changes that no primary of the cluster has made."""
 USUAL_SOCKETS: Final = "/run/postgresql"
 """The folder in which psql and other programs look for the socket, on Debian and on RHEL."""
-LOCK_VERSION: Final = 'stat -c "%i %.9Z" "$1/postmaster.pid" 2>/dev/null'
-REMOVE_OLD_LOCK: Final = f'[ "$({LOCK_VERSION})" != "$2" ] || rm "$1/postmaster.pid"'
-"""Removes the lock file, unless a new server has replaced it since the search for servers."""
-REQUIRE_NO_LOCK: Final = '[ ! -e "$data/postmaster.pid" ] || { echo "another server has locked $data"; exit 1; }'
-START: Final = f"""data=$1 own=$2 standby=$3 filter=$4 decided=$5 socket=.s.PGSQL.$6; shift 6
-usual={USUAL_SOCKETS}/$socket # a link needs no lock file, and never replaces the socket of another server
-if [ -L $usual ] || [ ! -e $usual ]; then ln -sfn "$own/{SOCKET_FOLDER}/$socket" $usual 2>/dev/null; fi
-{REQUIRE_NO_LOCK}
-cd "$data" || exit
-rm -f "$own"/{SOCKET_FOLDER}/.s.PGSQL.*.lock # it has a process id, too
-if [ "$standby" ]; then touch standby.signal {STANDBY_MARK}; fi
-# Settings of ALTER SYSTEM replace those of the configuration files, also a former primary.
-auto=postgresql.auto.conf # sed does not sync, so a power loss could leave an empty file
-sed -E "$decided" $auto | cmp -s - $auto ||
-  {{ cp -p $auto $auto.tmp && sed -E -i "$decided" $auto.tmp && sync $auto.tmp && mv $auto.tmp $auto; }}
-# Left by a promotion that did not happen: the server would look for these generations.
-for file in $(ls -r pg_wal | grep 'history$'); do [ -s "pg_wal/$file" ] && break; rm "pg_wal/$file"; done
-"$@" </dev/null 2>&1 | sed -uE "$filter" &"""
-STOP: Final = 'read -r main < "$1" && kill -INT "$main"'
-"""Asks the process in the lock file of the socket to stop. The user of the server can write any number there, so this
-runs with his rights, and never with those of root."""
-END_SILENT_CLIENTS: Final = """read -r main < "$1" || exit
-for title in $(grep -lszxF "$2" /proc/[0-9]*/cmdline); do
-    process=${title%/*}
-    [ "$process/ns/pid" -ef /proc/self/ns/pid ] || continue # /proc shows the whole machine, with its numbers
-    number=$(sed -n 's/^NSpid:.*\\s//p' "$process/status")
-    [ "$number" = "$main" ] || kill -TERM "$number"
-done"""
-"""Ends the processes whose clients have sent nothing yet. Only they still have the title of the main process.
-
-A server that stops ends its sessions. But it waits up to `authentication_timeout` for the clients that it will refuse:
-those above its limit, and those that have connected during the stop.
-"""
+LOCK_VERSION: Final = read_script(__file__, "lock-version")
+REMOVE_OLD_LOCK: Final = read_script(__file__, "remove-old-lock")
+START: Final = read_script(
+    __file__, "start", USUAL_SOCKETS=USUAL_SOCKETS, SOCKET_FOLDER=SOCKET_FOLDER, STANDBY_MARK=STANDBY_MARK
+)
+STOP: Final = read_script(__file__, "stop")
+END_SILENT_CLIENTS: Final = read_script(__file__, "end-silent-clients")
 SILENT_CLIENTS_S: Final = 0.5
 """How long a stop waits for such clients."""
-END_ARCHIVER: Final = """for title in $(grep -lszE '^postgres: (.*: )?archiver' /proc/[0-9]*/cmdline); do
-    process=${title%/*}
-    [ "$process/cwd" -ef "$1" ] && [ "$process/ns/pid" -ef /proc/self/ns/pid ] || continue
-    kill -TERM "-$(sed -n 's/^NSpid:.*\\s//p' "$process/status")"
-done"""
-"""Ends the archiver, together with its command. A server that stops would wait for it without a limit."""
+END_ARCHIVER: Final = read_script(__file__, "end-archiver")
 ARCHIVER_S: Final = 2.0
 """How long a stop waits for the archiver, after the last checkpoint."""
-JOIN_AUTHORITIES: Final = 'cd "$1" && cat -- "$2" "$3" > "$4.new" && mv "$4.new" "$4"'
-READ_SETTINGS: Final = """server=$1 data=$2 file=$3; shift 3
-for name; do "$server" -D "$data" -c config_file="$file" -C "$name" 2>/dev/null || exit; done"""
-"""Prints the configured value of each named setting. It also reads the file of ALTER SYSTEM."""
+JOIN_AUTHORITIES: Final = read_script(__file__, "join-authorities")
+READ_SETTINGS: Final = read_script(__file__, "read-settings")
 DROPPED: Final = (
     "the database system is starting up",
     "waiting for WAL to become available",
@@ -192,7 +160,7 @@ class Server:
         own = fixed_values(settings, copies_slots=self.copies_slots)
         values = {**own, **server_values(settings, str(self._folder)), **self.raised_limits}
         fixed = (f"--{name}={value}" for name, value in values.items())
-        words = ("/bin/sh", "-c", START, "sh", *arguments, *server, *fixed)
+        words = shell_command(START, *arguments, *server, *fixed)
         self._ended.clear()
         variables = {"PG_OOM_ADJUST_FILE": "/proc/self/oom_score_adj"}
         program = Program(
@@ -218,10 +186,10 @@ class Server:
         A server enters its folder before it writes the file. So the search finds the author of an older file.
         """
         folder = self.settings.data_folder
-        lock = await self.run("/bin/sh", "-c", LOCK_VERSION, "sh", folder)
+        lock = await self.run(*shell_command(LOCK_VERSION, folder))
         await self.require_unused(self.settings)
         if lock.exit_code == 0:
-            await self.run("/bin/sh", "-c", REMOVE_OLD_LOCK, "sh", folder, lock.output.strip())
+            await self.run(*shell_command(REMOVE_OLD_LOCK, folder, lock.output.strip()))
 
     async def listening_fault(self) -> str:
         """Return at which address the server does not listen, or an empty text. PostgreSQL is content with one."""
@@ -232,7 +200,7 @@ class Server:
         """Add the administrator's authorities for clients, if any, to those of the resource. Raise ResourceFailed."""
         if given := files_of_administrator(self.settings).get("ssl_ca_file"):
             files = (str(self._folder / AUTHORITIES), given, str(self._folder / ALL_AUTHORITIES))
-            end = await self.run("/bin/sh", "-c", JOIN_AUTHORITIES, "sh", self.settings.data_folder, *files)
+            end = await self.run(*shell_command(JOIN_AUTHORITIES, self.settings.data_folder, *files))
             if end.exit_code != 0:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {end.text}")
 
@@ -240,7 +208,7 @@ class Server:
         """Return all limits with which a standby can apply its log, and those that are higher than configured."""
         needed = (await self.control_data()).limits
         words = (self.program, self.settings.data_folder, str(self._folder / MAIN), *LIMITS)
-        end = await self.run("/bin/sh", "-c", READ_SETTINGS, "sh", *words)
+        end = await self.run(*shell_command(READ_SETTINGS, *words))
         if end.exit_code != 0:
             return needed, {}  # the configuration is wrong, and the start will say why
         configured = dict(zip(LIMITS, map(int, end.output.split()), strict=True))
@@ -367,7 +335,7 @@ class Server:
         self._runs = False
         self.disconnect(*self._sessions)
         try:
-            end = await self.run("/bin/sh", "-c", STOP, "sh", f"{self._socket}.lock")
+            end = await self.run(*shell_command(STOP, f"{self._socket}.lock"))
             refusal = "" if end.exit_code == 0 else end.text
         except (HoldRefused, ResourceFailed) as problem:
             refusal = str(problem)
@@ -392,9 +360,9 @@ class Server:
                     await self._ended.wait()
             except TimeoutError:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
-                    await self.run("/bin/sh", "-c", END_SILENT_CLIENTS, "sh", f"{self._socket}.lock", self.program)
+                    await self.run(*shell_command(END_SILENT_CLIENTS, f"{self._socket}.lock", self.program))
                     if waited_s >= ARCHIVER_S:
-                        await self.run("/bin/sh", "-c", END_ARCHIVER, "sh", self.settings.data_folder)
+                        await self.run(*shell_command(END_ARCHIVER, self.settings.data_folder))
                     elif (await self.control_data()).is_shut_down:
                         waited_s += SILENT_CLIENTS_S
 

@@ -39,13 +39,13 @@ from quorate.resources.postgresql.statements import (
     end_untrusted_replicas,
 )
 from quorate.resources.postgresql.tls import AUTHORITIES, CERTIFICATE, RECEIVER_CERTIFICATE
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed
 
 LIMIT_S: Final = 20.0
 INTERVAL_S: Final = 0.001
-REMOVE_SETTING: Final = """auto=$1/postgresql.auto.conf
-cp -p "$auto" "$auto.tmp" && sed -E -i "/^\\s*$2\\b/Id" "$auto.tmp" && sync "$auto.tmp" && mv "$auto.tmp" "$auto" """
+REMOVE_SETTING: Final = read_script(__file__, "remove-setting")
 
 
 class LoadedSetting:
@@ -127,7 +127,7 @@ class LoadedSetting:
             try:
                 await self._server.query(f"ALTER SYSTEM RESET {name}")
             except QueryRefused:  # ALTER SYSTEM is turned off, so somebody has edited its file
-                await self._server.run("/bin/sh", "-c", REMOVE_SETTING, "sh", self._server.settings.data_folder, name)
+                await self._server.run(*shell_command(REMOVE_SETTING, self._server.settings.data_folder, name))
 
     def _values(self) -> tuple[str, ...]:
         return replication_values(self.current, self._server.settings, str(self._folders.run), self._context.node)

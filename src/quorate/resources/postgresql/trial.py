@@ -19,19 +19,10 @@ from quorate.resources.postgresql.configuration import setting_lines
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.tls import files_of_administrator
 from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 LIMIT_S: Final = 20.0
-SCRIPT: Final = """server=$1 data=$2; shift 2
-trial=$(mktemp -d) && cd "$trial" || exit
-trap 'cd / && rm -rf "$trial"' EXIT
-printf %s "$SETTINGS" > settings && printf %s "$ACCESS" > access && printf %s "$IDENT" > ident || exit
-set -- -D "$trial" --config_file="$trial/settings" --hba_file="$trial/access" --ident_file="$trial/ident" "$@"
-for folder in "$data"/*/; do folder=${folder%/}; [ "${folder##*/}" = pg_wal ] || mkdir "./${folder##*/}"; done
-if cp "$data/PG_VERSION" . 2>/dev/null && cp "$data/global/pg_control" global/ 2>/dev/null; then
-    "$server" --unix_socket_directories="$trial" "$@"
-else
-    "$server" -C port "$@" >/dev/null && echo 'required WAL directory'
-fi 2>&1 </dev/null | sed "s|$trial/||g" """
+SCRIPT: Final = read_script(__file__, "try-settings")
 _REPLACED: Final = {
     "listen_addresses": "",
     "shared_buffers": "16MB",
@@ -70,7 +61,7 @@ def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], di
         "ACCESS": "".join(f"{line}\n" for line in (*settings.access, "local all all peer")),
         "IDENT": "".join(f"{line}\n" for line in settings.ident),
     }
-    return ("/bin/sh", "-c", SCRIPT, "sh", str(server), settings.data_folder, *options), environment
+    return shell_command(SCRIPT, str(server), settings.data_folder, *options), environment
 
 
 def known_fault(settings: Settings) -> str:

@@ -16,6 +16,7 @@ from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.state import DETAILS, READ, RedisState, lost_state, read_state
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
 from quorate.resources.server_processes import REDIS_IDENTITY, ServerKey
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context, ResourceFailed
@@ -35,42 +36,21 @@ NO_STATE: Final = "Function not found"
 """A part of the refusal of a server whose data have no identity."""
 FOREIGN_STATE: Final = "script with write flag"
 """Redis has these words in its error if a client has replaced the cluster's function with one that may write."""
-NOTE_IDENTITY: Final = f"""cd "$1" && echo "$2" >{REDIS_IDENTITY}.new && sync {REDIS_IDENTITY}.new &&
-mv {REDIS_IDENTITY}.new {REDIS_IDENTITY} && sync appendonlydir"""
-NOTE_SECURED: Final = f'cd "$1" && touch {SECURED} && sync .'
+NOTE_IDENTITY: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_IDENTITY)
+NOTE_SECURED: Final = read_script(__file__, "note-secured", SECURED=SECURED)
 
-HAS_DATA: Final = 'test -e "$1/appendonlydir"'
-HAS_SNAPSHOT: Final = 'test -e "$1/dump.rdb"'
 WRITE_LIMITS: Final = ("maxmemory", "min-replicas-to-write")
 """The settings because of which Redis can refuse changes."""
 FOREIGN_FILES, NO_TLS, NOT_SECURED = 3, 4, 5
-CUT_ZEROS: Final = """for file in appendonlydir/*.incr.aof; do
-  while [ -s "$file" ]; do
-    zeros=$(tail -c 16384 "$file" | od -An -v -tu1 -w1 | awk '{ n = $1 ? 0 : n + 1 } END { print n }')
-    [ "$zeros" -gt 0 ] || break
-    truncate -s "-$zeros" "$file" || exit
-  done
-done"""
-"""Removes the zeros that a power loss can leave at the end of the append-only file. Redis would never start with them.
-
-No complete command ends with a zero, and Redis itself drops a last command that is not complete.
-"""
-NAME: Final = "$(command -v redis-server >/dev/null && echo redis || echo valkey)"
-"""The beginning of the names of the programs. Valkey is a fork of Redis, which some distributions have instead."""
-PREPARE: Final = f"""{NAME}-cli --tls --version >/dev/null; [ $? != 1 ] || exit {NO_TLS}
-mkdir -p -m 700 "$1" && cd "$1" || exit
-if [ ! -e appendonlydir ]; then
-  if [ -n "$(ls -A -I {SECURED})" ]; then exit {FOREIGN_FILES}; fi
-  touch {SECURED} && sync . || exit
-fi
-{CUT_ZEROS}
-[ -e {SECURED} ] || exit {NOT_SECURED}"""
-START: Final = f"""cd "$1" || exit
-printf '%s\\n' "$CONFIGURATION" | {NAME}-server - 2>&1 | sed -uE "$2" &"""
+PREPARE: Final = read_script(
+    __file__, "prepare", NO_TLS=NO_TLS, SECURED=SECURED, FOREIGN_FILES=FOREIGN_FILES, NOT_SECURED=NOT_SECURED
+)
+START: Final = read_script(__file__, "start")
 DROPPED: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
 """Removes messages that the server repeats every second while it follows nobody."""
-SEND: Final = f'cd "$1" && shift && printf %s "$LAST_WORD" | {NAME}-cli -e "$@"'
-"""Runs the client. With `-x`, it reads the last word of the command from its input, which other users cannot see."""
+SEND: Final = read_script(__file__, "send")
+HAS_ANY: Final = read_script(__file__, "has-any")
+READ_IDENTITY: Final = read_script(__file__, "read-identity", REDIS_IDENTITY=REDIS_IDENTITY)
 
 
 class NoAnswer(Exception):
@@ -113,14 +93,14 @@ class Server:
 
     async def has_data(self) -> bool:
         """Return True if the data folder has data."""
-        return await self._holds(HAS_DATA, self.settings.data_folder)
+        return await self._has_any(self.settings.data_folder, "appendonlydir")
 
     async def has_any_data(self, folder: str) -> bool:
         """Return True if a folder has data of Redis, also in a form that this type cannot use."""
-        return await self._holds(f"{HAS_DATA} || {HAS_SNAPSHOT}", folder)
+        return await self._has_any(folder, "appendonlydir", "dump.rdb")
 
-    async def _holds(self, condition: str, folder: str) -> bool:
-        end = await self._call(("/bin/sh", "-c", condition, "sh", folder))
+    async def _has_any(self, folder: str, *names: str) -> bool:
+        end = await self._call(shell_command(HAS_ANY, folder, *names))
         if not self._runs:
             await self.kill()
         return end.exit_code == 0
@@ -150,7 +130,7 @@ class Server:
         self.is_secured, self.follows_plain = await self._prepare(), False
         self._credentials = credentials = await self._present_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
-        words = ("/bin/sh", "-c", START, "sh", self.settings.data_folder, DROPPED)
+        words = shell_command(START, self.settings.data_folder, DROPPED)
         end = await self._call(words, CONFIGURATION=self._configuration(credentials))
         if end.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {end.text}")
@@ -169,7 +149,7 @@ class Server:
 
     async def _prepare(self) -> bool:
         """Check the programs and the data folder. Return True if the data are secured. New data always are."""
-        end = await self._call(("/bin/sh", "-c", PREPARE, "sh", self.settings.data_folder))
+        end = await self._call(shell_command(PREPARE, self.settings.data_folder))
         if end.exit_code == NO_TLS:
             raise CannotComeOnlineHere(
                 "Redis on this node was built without TLS, which its replicas need; build it with BUILD_TLS=yes, or: "
@@ -253,7 +233,7 @@ class Server:
             await self.follow(None)
         await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION))
         await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
-        end = await self._call(("/bin/sh", "-c", NOTE_SECURED, "sh", self.settings.data_folder))
+        end = await self._call(shell_command(NOTE_SECURED, self.settings.data_folder))
         if end.exit_code != 0:
             raise NoAnswer(end.text)
         self.is_secured = True
@@ -289,7 +269,7 @@ class Server:
         return await self._run_client((*options, *command), self._own_password, secret)
 
     async def _run_client(self, words: tuple[str, ...], password: str, secret: str = "") -> str:
-        call = ("/bin/sh", "-c", SEND, "sh", self.settings.data_folder, *words)
+        call = shell_command(SEND, self.settings.data_folder, *words)
         end = await self._call(call, REDISCLI_AUTH=password, LAST_WORD=secret)
         if end.exit_code != 0:
             raise NoAnswer(end.text)
@@ -317,14 +297,12 @@ class Server:
             return None
         self._known = state
         if state.data != self._noted:
-            end = await self._call(("/bin/sh", "-c", NOTE_IDENTITY, "sh", self.settings.data_folder, state.data))
+            end = await self._call(shell_command(NOTE_IDENTITY, self.settings.data_folder, state.data))
             self._noted = state.data if end.exit_code == 0 else ""
         return state
 
     async def _lost_state(self) -> RedisState | None:
-        noted = await self._call(
-            ("/bin/sh", "-c", f'head -c 32 "$1/{REDIS_IDENTITY}"', "sh", self.settings.data_folder)
-        )
+        noted = await self._call(shell_command(READ_IDENTITY, self.settings.data_folder))
         return lost_state(await self.send(*DETAILS), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:

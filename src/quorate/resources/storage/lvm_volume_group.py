@@ -21,6 +21,7 @@ from quorate.resources.packages import install_step
 from quorate.resources.single_calls import call_alone
 from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, HoldRefused, Program
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountFailed
 from quorate.sdk.resource_type import (
@@ -76,6 +77,8 @@ MANIFEST: Final = Manifest(
         RESERVATION,
     ),
 )
+LVM: Final = read_script(__file__, "lvm")
+QUIET_LVM: Final = read_script(__file__, "quiet-lvm")
 
 
 class Settings(msgspec.Struct, frozen=True):
@@ -262,6 +265,7 @@ class LvmVolumeGroup(ResourceType):
 
     async def _call(self, *words: str, with_errors: bool = False) -> CallEnd:
         """Run LVM in a sandbox of its own, which ends with the lease."""
-        script = 'exec lvm "$@"' if with_errors else 'exec lvm "$@" 2>/dev/null'
-        program = Program(arguments=("/bin/sh", "-c", script, "sh", *words), user="", uses_cluster=False)
+        program = Program(
+            arguments=shell_command(LVM if with_errors else QUIET_LVM, *words), user="", uses_cluster=False
+        )
         return await call_alone(self.context, program, CALL_LIMIT_MS)

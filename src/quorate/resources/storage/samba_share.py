@@ -18,14 +18,11 @@ from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import port_property
 from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere
 
 _USER: Final = re.compile(r"([A-Za-z_][A-Za-z0-9_.-]*)=([^\r\n]+)")
-ADD_USERS: Final = """for number in $(seq "$USERS"); do
-  eval "name=\\$USER_$number password=\\$PASSWORD_$number"
-  printf '%s\\n%s\\n' "$password" "$password" | smbpasswd -c "$CONFIGURATION" -s -a "$name" || exit 1
-done"""
-"""Gives the passwords to `smbpasswd` as standard input, because every user can see the arguments of a program."""
+ADD_USERS: Final = read_script(__file__, "add-samba-users")
 
 _HEADER: Final = struct.pack("<4sHHIHHIIQIIQ16s", b"\xfeSMB", 64, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, bytes(16))
 _NEGOTIATION: Final = _HEADER + struct.pack("<HHHHI16sQHH", 36, 2, 1, 0, 0, bytes(16), 0, 0x0202, 0x0210)

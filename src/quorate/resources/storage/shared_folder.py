@@ -30,6 +30,7 @@ from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts, bind_error
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CannotStart, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -49,11 +50,7 @@ ANSWER_LIMIT_S: Final = 5.0
 PROGRAM_MISSING: Final = 127
 """The exit code of a shell that does not find a program."""
 
-SCRIPT: Final = """filter=$1; shift
-command -v "$1" >/dev/null || exit 127
-{preparation}
-"$@" 2>&1 | sed -unE "$filter" &"""
-"""Starts a server in the background. The filter selects the messages of the server that people should see."""
+SCRIPT: Final = read_script(__file__, "start-share")
 
 FOLDER: Final = PropertyDefinition(
     name="folder",
@@ -88,7 +85,7 @@ class SharedFolder(SandboxedService):
     """A request that every client may send."""
     is_dual_stack: ClassVar[bool] = False
     """True if the server has one socket for IPv4 and IPv6."""
-    preparation: ClassVar[str] = ""
+    preparation: ClassVar[ShellScript | None] = None
     """Shell commands that run before the server. They find the path of its configuration in CONFIGURATION."""
 
     @abstractmethod
@@ -118,7 +115,7 @@ class SharedFolder(SandboxedService):
         configuration = await self._write_configuration()
         command = self._command(configuration)
         program = Program(
-            arguments=("/bin/sh", "-c", SCRIPT.format(preparation=self.preparation), "sh", self.messages, *command),
+            arguments=shell_command(SCRIPT, self.preparation or "", self.messages, *command),
             environment={**await self._environment(), "CONFIGURATION": configuration},
             user="",
             uses_cluster=False,

@@ -10,6 +10,7 @@ from quorate.resources.postgresql.backups.catalog import Backup, Database, Histo
 from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.history import earlier_history, file_name
 from quorate.resources.postgresql.session import Row
+from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import ResourceFailed
 
 PRIMARY_LOG: Final = """WITH own AS (SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline)
@@ -17,11 +18,7 @@ SELECT system_identifier, timeline, pg_current_wal_flush_lsn() - '0/0',
 pg_size_bytes(current_setting('wal_segment_size')), pg_read_file('pg_wal/' || timeline || '.history', 0, 1000000, true),
 (SELECT string_agg(left(name, 24), ' ') FROM pg_ls_archive_statusdir() WHERE name ~ '^[0-9A-F]{24}.ready')
 FROM own, pg_control_system()"""
-PUSH: Final = """own=$(mktemp -d) && cd "$2/pg_wal" || exit
-trap 'rm -r "$own"' EXIT
-cp "$3" "$own" && [ -e "$3" ] && [ $(od -An -tu8 -j8 -N8 "$own/$3") = "$4" ] || exit 200
-/bin/sh "$1" --no-archive-async --reset-archive-push-queue-max archive-push "$own/$3" """
-"""Archives a copy of a file of the log, because the server can reuse the file at any time."""
+PUSH: Final = read_script(__file__, "push-copy")
 GONE: Final = 200
 
 

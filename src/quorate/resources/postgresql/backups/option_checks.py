@@ -11,15 +11,9 @@ from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
 from quorate.resources.job_schedule import schedule_problem
 from quorate.resources.postgresql.backup_properties import PROGRAM_PATH, local_repository, split_options
 from quorate.resources.postgresql.manifest import Settings
+from quorate.runtime.shell_scripts import read_script, shell_command
 
-TRY: Final = f"""PATH=$1:{PROGRAM_PATH} folder=$2
-command -v pgbackrest >/dev/null || {{ echo 'ERROR: pgBackRest is not installed'; exit; }}
-file=$(mktemp) && trap 'rm "$file"' EXIT && printf %s "$BACKUP_OPTIONS" >"$file" || exit
-for command in backup archive-push restore; do pgbackrest --config="$file" help $command 2>&1 | head -n 20; done
-[ "$folder" ] || exit
-while [ ! -e "$folder" ]; do folder=$(dirname "$folder"); done
-[ -w "$folder" ] || [ -r "$2/backup" ] || echo "ERROR: $2 has no repository, and $(id -un) cannot create one there" """
-"""`help` checks names and values, but needs neither the secrets nor the repository."""
+TRY: Final = read_script(__file__, "try-options", PROGRAM_PATH=PROGRAM_PATH)
 
 
 def _failed(name: str, reason: str) -> NodeCheck:
@@ -43,7 +37,7 @@ async def check_options(
         return ()
     lines = "".join(f"{name}={value}\n" for name, value in options if name != "stanza")
     folder = local_repository(dict(options))
-    _, output = await run("/bin/sh", "-c", TRY, "sh", str(programs), folder, BACKUP_OPTIONS=f"[global]\n{lines}")
+    _, output = await run(*shell_command(TRY, str(programs), folder), BACKUP_OPTIONS=f"[global]\n{lines}")
     faults = re.findall(r"(?:ERROR: (?:\[\d+\]: )?|WARN: configuration file contains )(.*)", output)
     if folder and Path(folder).is_relative_to(settings.data_folder):
         faults.append(f"{folder} is in the data folder, where a new copy would delete it")

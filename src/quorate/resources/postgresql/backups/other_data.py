@@ -18,6 +18,7 @@ from quorate.resources.postgresql.programs import NoPrograms, find_programs
 from quorate.resources.postgresql.server import STANDBY_MARK, Server
 from quorate.resources.server_processes import ServerKey, find_server
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import ResourceFailed
 
@@ -25,9 +26,7 @@ T = TypeVar("T")
 
 ORIGIN: Final = "quorate.adopted"
 """The file with the `Origin` of the data. Copies and backups contain it, too."""
-WRITE_ORIGIN: Final = f"""cd "$1" && printf %s "$2" >{ORIGIN}.new && sync {ORIGIN}.new && mv {ORIGIN}.new {ORIGIN} &&
-{{ [ -e standby.signal ] || rm -f {STANDBY_MARK}; }} && sync ."""
-"""Also lets data count that somebody has promoted by hand."""
+WRITE_ORIGIN: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN, STANDBY_MARK=STANDBY_MARK)
 
 
 class Origin(Value, frozen=True, kw_only=True):
@@ -105,7 +104,7 @@ class OtherData:
         await self.inspect(settings, folder)
         used = max(adoption.generation, (await self.origin(folder)).used_timeline)
         origin = Origin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)
-        end = await self._server.run("/bin/sh", "-c", WRITE_ORIGIN, "sh", folder, encode(origin).decode())
+        end = await self._server.run(*shell_command(WRITE_ORIGIN, folder, encode(origin).decode()))
         await self._server.kill()
         if end.exit_code != 0:
             raise ResourceFailed(f"the user {settings.user} cannot write to {folder}: {end.text}")

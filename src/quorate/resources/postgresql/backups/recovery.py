@@ -19,43 +19,12 @@ from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, SESSI
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import log_place
 from quorate.resources.postgresql.server import STANDBY_MARK
+from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import ResourceFailed
 
-RECOVER: Final = """server=$1 data=$2; shift 2
-own=$(mktemp -d) && echo 'local all all reject' >"$own/access" && touch "$data/recovery.signal" || exit
-trap 'rm -r "$own"' EXIT
-"$server" -D "$data" --config_file=/dev/null --hba_file="$own/access" --ident_file=/dev/null \\
-    --unix_socket_directories="$own" "$@" 2>&1 </dev/null | grep -v 'restored log file' | tail -n 60"""
-CUT: Final = f"""cd "$1/pg_wal" || exit
-set -e; last=$2 bytes=$3 size=$4 place=${{2#????????}}
-if [ "$bytes" != 0 ]; then
-    newest=$(ls | grep -x "[0-9A-F]\\{{8\\}}$place" | tail -n 1)
-    mv "$newest" last
-    truncate -s "$bytes" last
-    truncate -s "$size" last
-fi
-ls | awk -v last="$last" '/^[0-9A-F]/ && (substr($0, 1, 8) > substr(last, 1, 8) ||
-    (length($0) == 24 && substr($0, 9) >= substr(last, 9)))' | xargs rm -f RECOVERYXLOG RECOVERYHISTORY
-rm -f archive_status/*.ready archive_status/"$last".done
-[ "$bytes" = 0 ] || mv last "$last"
-cd .. && rm recovery.signal && touch standby.signal {STANDBY_MARK} && sync --file-system . pg_wal/."""
-"""Removes the log after a place, and all later timelines. The next start would apply them."""
-READ_ALL: Final = """programs=$1 data=$2; export PGOPTIONS="$3" PGDATABASE=postgres; shift 3
-own=$(mktemp -d) && cd "$data" && echo 'local all all trust' >"$own/access" || exit
-trap 'rm -r "$own"' EXIT
-export PGHOST="$own"
-mv standby.signal recovery.signal && : >postgresql.auto.conf || exit
-{ "$programs/postgres" -D "$data" --config_file=/dev/null --hba_file="$own/access" --ident_file=/dev/null \\
-    --unix_socket_directories="$own" "$@"; touch "$own/ended"; } >"$own/log" 2>&1 </dev/null &
-until "$programs/pg_isready" --quiet; do
-    [ ! -e "$own/ended" ] || { grep -E 'FATAL|PANIC' "$own/log" | grep -v 'the database system is'; exit 1; }
-    sleep 0.2
-done
-"$programs/pg_dumpall" >/dev/null; status=$?
-read -r main <postmaster.pid && kill -INT "$main"; wait
-[ $status = 0 ] || exit $status
-"$programs/pg_controldata" . | grep -q 'checksum version: *0' || "$programs/pg_checksums" --check . >/dev/null"""
-"""Promotes a scratch copy, reads all its tables, and checks the checksums of all pages."""
+RECOVER: Final = read_script(__file__, "recover")
+CUT: Final = read_script(__file__, "cut-wal", STANDBY_MARK=STANDBY_MARK)
+READ_ALL: Final = read_script(__file__, "read-all")
 _ISOLATED: Final = {"autovacuum": "off", "fsync": "off", "max_worker_processes": "0", "restore_command": "false"}
 """Without background workers, no subscription and no job of an extension reaches another server."""
 _SETTINGS: Final = {
@@ -81,6 +50,7 @@ _SETTINGS: Final = {
 """These replace the settings of ALTER SYSTEM, which the backup contains."""
 _REACHED: Final = "shutdown at recovery target"
 _NOT_REACHED: Final = "recovery ended before configured recovery target"
+CONTROL_DATA: Final = read_script(__file__, "control-data")
 
 
 class Recovered(LocalValue, kw_only=True):
@@ -178,7 +148,7 @@ class Recovery:
 
     async def _end(self) -> tuple[int, int, int]:
         """Return the timeline and the place up to which the log was applied, and the size of its files."""
-        end = await self._repository.shell('"$@"', str(self._programs / "pg_controldata"), self._settings.data_folder)
+        end = await self._repository.shell(CONTROL_DATA, str(self._programs), self._settings.data_folder)
         if end.exit_code != 0:
             raise ResourceFailed(f"the state of the restored database cannot be read: {end.text}")
         values = {name: value.strip() for name, _, value in (line.partition(":") for line in end.output.splitlines())}

@@ -21,6 +21,7 @@ from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.history import file_name
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import LOCAL_SESSION
+from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.sdk.facilities import CallEnd, FacilityError, Program
 from quorate.sdk.resource_type import Context, ResourceFailed
 
@@ -41,37 +42,18 @@ SESSION_OPTIONS: Final = " ".join(
 )
 _DEFAULTS: Final = {"log-level-console": "warn", "log-level-stderr": "off", "log-level-file": "off", "start-fast": "y"}
 
-ARCHIVE: Final = f"""backrest() {{ /bin/sh "${{0%/*}}/{STARTER}" "$@"; }}
-export QUORATE_PGBACKREST="${{0%/*}}/{ARCHIVER_CONFIGURATION}"; tries=100
-until read -r first <"$QUORATE_PGBACKREST"; do
-    if [ $tries = 100 ] && [ -s "${{0%/*}}/{_OVERFLOW}" ]; then
-        said=$(QUORATE_PGBACKREST="${{0%/*}}/{_OVERFLOW}"; backrest archive-push "$1" 2>&1) &&
-            {{ echo "$said" >&2; exit 0; }}
-    fi
-    [ $((tries -= 1)) != 0 ] || {{ echo 'the repository is not ready; see quorate status' >&2; exit 1; }}
-    sleep 0.1
-done
-[ "$first" != '{_DISCARD}' ] || exit 0
-newest=$(ls pg_wal | grep -x '[0-9A-F]*\\.history' | tail -n 1)
-[ $((0x$(printf %.8s "$2"))) -lt $((0x0$(printf %.8s "$newest"))) ] || {{ backrest archive-push "$1"; exit; }}
-case $2 in *.history)
-    backrest --no-archive-async archive-get "$2" "${{0%/*}}/{SOCKET_FOLDER}/history"
-    status=$?; [ $status = 1 ] || exit $status
-esac
-backrest archive-push "$1"
-status=$?; [ $status = 45 ] || exit $status
-"""
-"""Archives one file. If it is from an earlier timeline, the archive keeps a file of this name that it has already.
-
-Another node can have archived that file with other bytes after its last entry. pgBackRest then fails with the status
-45. The archiver would try this file for ever, and no other. A history file would be replaced without a warning.
-"""
-PUT: Final = """own=$(mktemp -d) || exit
-trap 'rm -r "$own"' EXIT
-printf %s "$3" >"$own/$2" && /bin/sh "$1" --no-archive-async --reset-archive-push-queue-max archive-push "$own/$2" """
-"""Writes a small file into the archive. Newer versions of pgBackRest have no `repo-put`."""
-PACKED: Final = """said=$(/bin/sh "$@" 2>&1) || { printf %s "$said"; exit 1; }; printf %s "$said" | gzip | base64"""
-"""Compresses the output of a script, because a call returns only its beginning."""
+ARCHIVE: Final = read_script(
+    __file__,
+    "archive",
+    STARTER=STARTER,
+    ARCHIVER_CONFIGURATION=ARCHIVER_CONFIGURATION,
+    OVERFLOW=_OVERFLOW,
+    DISCARD=_DISCARD,
+    SOCKET_FOLDER=SOCKET_FOLDER,
+)
+PUT: Final = read_script(__file__, "put")
+PACKED: Final = read_script(__file__, "packed")
+IS_READ_ONLY: Final = read_script(__file__, "is-read-only")
 
 
 class Repository:
@@ -123,7 +105,7 @@ class Repository:
         """Return True if the archive is a directory to which the user of the server cannot write."""
         if not (folder := local_repository(self.options)):
             return False
-        return (await self.shell('[ -e "$1" ] && [ ! -w "$1" ]', f"{folder}/archive/{self._stanza}")).exit_code == 0
+        return (await self.shell(IS_READ_ONLY, f"{folder}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
         """Write the files for pgBackRest. `before_change` must end all work with the previous files."""
@@ -183,10 +165,10 @@ class Repository:
             raise ResourceFailed("the answer of pgBackRest is too long") from problem
 
     async def shell(
-        self, script: str, *arguments: str, limit_ms: int = SHORT_LIMIT_MS, has_network: bool = True
+        self, script: ShellScript, *arguments: str, limit_ms: int = SHORT_LIMIT_MS, has_network: bool = True
     ) -> CallEnd:
         """Run a script as the user of the server."""
-        words = ("/bin/sh", "-c", script, "sh", *arguments)
+        words = shell_command(script, *arguments)
         program = Program(
             arguments=words,
             environment={"LC_ALL": "C"},

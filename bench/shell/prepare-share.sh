@@ -1,0 +1,8 @@
+# shellcheck shell=sh
+# Creates the shared folder on its disk.
+# Arguments: DEVICE FOLDER
+set -e
+mkdir /run/files
+mount "$1" /run/files
+mkdir -m 777 "$2"
+umount /run/files

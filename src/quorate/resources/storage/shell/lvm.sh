@@ -1,0 +1,4 @@
+# shellcheck shell=sh
+# Runs LVM.
+# Arguments: ARGUMENT...
+exec lvm "$@"

@@ -1,0 +1,25 @@
+"""mypy checks the calls of `replace`. If it stops, it reports the `type: ignore` comments below as unused."""
+
+from __future__ import annotations
+
+import pytest
+
+from quorate.model.base import replace
+from quorate.model.nodes import ClusterSpec
+from quorate.sdk.facilities import Program
+
+CLUSTER = ClusterSpec(name="old", id="1")
+
+
+def test_unknown_field_is_refused_by_mypy_and_at_run_time() -> None:
+    with pytest.raises(TypeError, match="nmae"):
+        replace(CLUSTER, nmae="new")  # type: ignore[call-arg]
+
+
+def test_value_of_a_wrong_type_is_refused_only_by_mypy() -> None:
+    assert replace(CLUSTER, name=1) != CLUSTER  # type: ignore[arg-type]
+
+
+def test_structs_and_dataclasses_are_copied_because_mypy_accepts_both() -> None:
+    assert replace(CLUSTER, name="new") == ClusterSpec(name="new", id="1")
+    assert replace(Program(arguments=("a",), user="old"), user="new") == Program(arguments=("a",), user="new")
