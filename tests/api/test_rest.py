@@ -305,8 +305,12 @@ async def second_node(rest: Rest) -> tuple[NodeInMemory, ApiServer]:
     other.events = rest.world.events
     second = ApiServer()
     await second.start(other, None, [("127.0.0.1", 0)], TlsPaths.in_folder(rest.pki))
-    here = {"addresses": {"a": "127.0.0.1"}, "api_port": second.ports[0]}
-    await rest.world.put((f"{keys.SPEC_NODE}2", replace(rest.world.view.nodes[2].record, **here)))
+    await rest.world.put(
+        (
+            f"{keys.SPEC_NODE}2",
+            replace(rest.world.view.nodes[2].record, addresses={"a": "127.0.0.1"}, api_port=second.ports[0]),
+        )
+    )
     return other, second
 
 

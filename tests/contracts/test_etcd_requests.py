@@ -389,8 +389,7 @@ async def test_fields_have_the_numbers_of_etcd(member: EtcdMembers, etcd_client:
 
     url = member.client_url("a")
     status, shown = await etcd_client.status(url), in_json("/v3/maintenance/status", Status)
-    changing = {"dbSize": 0, "dbSizeInUse": 0}
-    assert replace(status, **changing) == replace(shown, **changing)
+    assert replace(status, dbSize=0, dbSizeInUse=0) == replace(shown, dbSize=0, dbSizeInUse=0)
     assert 0 < status.dbSizeInUse <= status.dbSize
     listed = in_json("/v3/cluster/member/list", MemberListResponse)
     assert await etcd_client.members() == listed.members

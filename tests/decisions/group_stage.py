@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from typing import ClassVar
+from typing import ClassVar, Literal
 
 from decisions.replay import Stage, Verb
 from decisions.small_cluster import START_WALL_S, SmallCluster
@@ -78,7 +78,7 @@ class GroupStage(Stage):
     def new_node(self, name: str, rest: str = "") -> Iterable[str]:
         fields = written_fields(NODE, rest)
         number = int(name.removeprefix("n"))
-        self.cluster.put(f"{keys.SPEC_NODE}{number}", NodeSpec(node=number, name=name, **fields))  # type: ignore[arg-type]
+        self.cluster.put(f"{keys.SPEC_NODE}{number}", NodeSpec(node=number, name=name, **fields))
         self.cluster.up(number)
         return ()
 
@@ -174,7 +174,7 @@ class GroupStage(Stage):
         self.cluster.put(keys.SPEC_CHECK + name, CheckSpec(name=name))
         return [line for node in self.cluster.view.authority.up() for line in self.result(f"n{node}", name, "passed")]
 
-    def result(self, name: str, check: str, state: str) -> Iterable[str]:
+    def result(self, name: str, check: str, state: Literal["passed", "failed", "recovering"]) -> Iterable[str]:
         """The node has seen everything that was written before."""
         node, view = self._number(name), self.cluster.view
         known = view.check_reports.get(check, {}).get(node)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from decisions.replay import Stage, Verb
 from decisions.written_fields import seconds, written_fields
@@ -55,7 +55,7 @@ class ResourceStage(Stage):
 
     def resource(self, name: str, rest: str = "") -> Iterable[str]:
         """`on [expression]`, `after NAME`, and common properties as NAME=VALUE."""
-        fields: dict[str, object] = {}
+        fields: dict[str, Any] = {}
         after = re.search(r"\bafter (\S+)", rest)
         expression = re.search(r"\bon (.*?)(?= after | \w+=|$)", rest)
         if expression:
@@ -211,7 +211,8 @@ class ResourceStage(Stage):
 
     def properties(self, name: str, rest: str = "") -> Iterable[str]:
         """Set private properties. With other ones the resource counts as changed."""
-        self.members[name] = replace(self.members[name], properties=dict(pair.split("=") for pair in rest.split()))
+        given = dict(pair.split("=") for pair in rest.split())
+        self.members[name] = replace(self.members[name], properties={**given})
         return self.settle()
 
     def ends_badly(self, name: str) -> Iterable[str]:

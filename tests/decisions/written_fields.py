@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from typing import Any
 
 from quorate.model.common_properties import PropertyClass, fields_of, find_common, read_common
 from quorate.model.resources.properties import PropertyKind, PropertyValue
@@ -16,7 +17,7 @@ def seconds(amount: str, unit: str) -> float:
     return float(amount) * UNITS[unit]
 
 
-def written_fields(kind: PropertyClass, text: str) -> dict[str, object]:
+def written_fields(kind: PropertyClass, text: str) -> dict[str, Any]:
     """Return the fields of a record that the text sets. Every NAME=VALUE in the text must be a valid property."""
     values: dict[str, PropertyValue] = {}
     for key, word in re.findall(r"(\w+)=(\S+)", text):

@@ -30,6 +30,7 @@ from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.session import Row
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import ShellScript
 from quorate.sdk.facilities import CallEnd, Program, Sandbox
 from quorate.sdk.memory import MemoryContext, MemoryProcesses, MemorySandbox, World
 from quorate.sdk.replicated_type import Adoption
@@ -159,7 +160,7 @@ class Node:
 
     async def archive(self, file: str) -> int | None:
         script = f"cd {self.data} && sh {self.data.parent}/run/pgbackrest-archive pg_wal/{file} {file}"
-        return (await self.backups._repository.shell(script)).exit_code
+        return (await self.backups._repository.shell(ShellScript(script))).exit_code
 
     async def restore(self, name: str, target: RestoreTarget, action: Any = "restore", **more: Any) -> DatabaseJob:
         request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=name, action=action, target=target, **more))

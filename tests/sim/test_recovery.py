@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 from in_soak import SEED, first
 from simulator.faults import inject
@@ -45,14 +47,14 @@ def test_groups_serve_again_with_new_seeds(batch: int) -> None:
         check(seed)
 
 
-def running(**options: object) -> Site:
+def running(**options: Any) -> Site:
     site = Site(replace(Options(seed=1, networks=("a",), quiet_after_s=0.0), **options))
     site.wait(4.0)
     assert site.whole()
     return site
 
 
-def set_group(site: Site, group: str, **properties: object) -> None:
+def set_group(site: Site, group: str, **properties: Any) -> None:
     site.put(keys.SPEC_GROUP + group, replace(site.records().groups[group].record, **properties))
 
 

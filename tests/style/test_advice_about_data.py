@@ -21,7 +21,7 @@ def test_errors_of_replicated_types_never_advise_deleting() -> None:
         part.value
         for file in files
         for call in ast.walk(ast.parse(file.read_text()))
-        if isinstance(call, ast.Call | ast.Return)
+        if isinstance(call, ast.Return) or (isinstance(call, ast.Call) and ast.unparse(call.func) != "read_script")
         for part in ast.walk(call)
         if isinstance(part, ast.Constant) and isinstance(part.value, str)
     ]

@@ -67,7 +67,8 @@ def test_shellcheck_finds_nothing(tmp_path: Path) -> None:
         for number, script in enumerate(inner_scripts(path), 1):
             (tmp_path / f"{path.name}.{number}").write_text(script)
     assert (tmp_path / "quorate.service.1").exists()
-    command = ("shellcheck", "--norc", "--external-sources", "--format=gcc", *scripts, *tmp_path.iterdir())
+    scripts += tmp_path.iterdir()
+    command = ("shellcheck", "--norc", "--external-sources", "--format=gcc", *map(str, scripts))
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 

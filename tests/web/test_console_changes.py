@@ -205,8 +205,17 @@ async def test_assistant_says_which_nodes_lack_something_and_excludes_them(brows
         world.checks["generic_application"] = (program,)
     replica = asyncio.create_task(second.follow())
     assert not await server.start(second, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(tmp_path).pki))
-    address = {"addresses": {"a": "127.0.0.1"}, "api_port": server.ports[0], "public_key": browser.world.public_key}
-    await browser.world.put((f"{keys.SPEC_NODE}2", replace(node_spec(2), **address)))
+    await browser.world.put(
+        (
+            f"{keys.SPEC_NODE}2",
+            replace(
+                node_spec(2),
+                addresses={"a": "127.0.0.1"},
+                api_port=server.ports[0],
+                public_key=browser.world.public_key,
+            ),
+        )
+    )
 
     async def send(**answers: str) -> str:
         own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)

@@ -151,7 +151,8 @@ def _with_parameters(
     for time, setting, unit_ms in times:
         least, most = RANGES[setting]
         if time and (time_ms := milliseconds(time.value)) is not None and least <= time_ms // unit_ms <= most:
-            entry = replace(entry, **{setting: time_ms // unit_ms})
+            value = time_ms // unit_ms
+            entry = replace(entry, delay_ms=value) if setting == "delay_ms" else replace(entry, timeout_s=value)
             report.carried(time.part, f"{setting} of fence device {primitive.id}")
     of_pacemaker = {*RESERVED, "delay", "priority", "stonith-timeout"}
     for_agent = [one for one in given.values() if one.name not in of_pacemaker and not one.name.startswith("pcmk_")]

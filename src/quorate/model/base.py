@@ -55,8 +55,11 @@ else:
 
     def replace(value: T, /, **changes: object) -> T:
         """Return a copy of a struct or dataclass with some fields changed."""
-        if isinstance(value, msgspec.Struct):
+        try:  # asking for the type first would double the time
             return msgspec.structs.replace(value, **changes)  # noqa: TID251
+        except TypeError:
+            if isinstance(value, msgspec.Struct):
+                raise
         import dataclasses  # everyday commands do not load this module
 
         return dataclasses.replace(value, **changes)

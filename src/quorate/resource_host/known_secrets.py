@@ -10,7 +10,7 @@ import io
 import os
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Final, assert_never
+from typing import TYPE_CHECKING, Any, Final, assert_never
 
 from quorate.model.base import replace
 from quorate.model.resources.copies import stored_id
@@ -74,7 +74,7 @@ class KnownSecrets:
                 return replace(report, text=self._shown(report.resource_id, report.text, LOG_TEXT_LIMIT))
             case channel.ReplicaReport():
                 hide = partial(self._shown, report.resource_id)
-                texts = {name: hide(getattr(report.details, name)) for name in DETAIL_TEXTS}
+                texts: dict[str, Any] = {name: hide(getattr(report.details, name)) for name in DETAIL_TEXTS}
                 details = replace(report.details, **texts)
                 return replace(report, problem=hide(report.problem), details=details)
             case channel.CommandRefused():

@@ -7,7 +7,7 @@ storage process reports its status at the beginning of a connection and at every
 
 from __future__ import annotations
 
-from typing import Final, Literal
+from typing import Final, Literal, TypedDict
 
 from quorate.model.base import Value
 from quorate.model.base import encode as as_json
@@ -61,6 +61,20 @@ class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False
     code: str = ""
     problem: str = ""
     remedy: str = ""
+
+
+class StatusChanges(TypedDict, total=False):
+    """New values for fields of `StorageProcessStatus`."""
+
+    controls_storage: bool
+    runs: bool
+    authorities: str
+    lacks_data: bool
+    reached: bool
+    holder: int
+    code: str
+    problem: str
+    remedy: str
 
 
 def encode(message: StorageOrder | StorageProcessStatus) -> bytes:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from typing import Any
 
 import pytest
 from hypothesis import assume, given
@@ -93,7 +94,9 @@ def around_the_limits(profile: str) -> st.SearchStrategy[ClusterSpec]:
     most_ms = {"fast": 90, "default": 220, "wide": 900}[profile]
     delay, threshold = st.sampled_from((0, 20, most_ms // 2, most_ms, most_ms + 1)), st.sampled_from((0, 3, 5, 6, 7))
     values = {f"{reach}_delay_ms": delay for reach in REACHES} | {f"{reach}_threshold": threshold for reach in REACHES}
-    return st.fixed_dictionaries(values).map(lambda made: replace(cluster_spec(), profile=profile, **made))
+    return st.fixed_dictionaries(values).map(
+        lambda made: replace(cluster_spec(), **dict[str, Any](made, profile=profile))
+    )
 
 
 @given(st.sampled_from(sorted(PROFILES)).flatmap(around_the_limits))

@@ -6,6 +6,7 @@ import asyncio
 import json
 from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from in_memory.command_line import CommandLine
@@ -64,7 +65,7 @@ async def put_type(world: NodeInMemory, code: str = CODE, name: str = "own") -> 
     await world.put((keys.SPEC_TYPE + name, RegisteredType(name=name, code=code)))
 
 
-async def put_resource(world: NodeInMemory, **fields: object) -> None:
+async def put_resource(world: NodeInMemory, **fields: Any) -> None:
     """Store the resource `r` of the type `own`, without the process that loads the type."""
     group = world.view.find(world.view.groups, "web") or await make_group(world)
     spec = replace(ResourceSpec(id="r", name="r", type="own", group=group.id), **fields)

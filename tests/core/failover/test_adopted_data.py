@@ -46,8 +46,9 @@ class AdoptingCluster(ReplicatedCluster):
             case Adopt() if self.problem:
                 self.replicas[node] = replace(self.replicas[node], problem=self.problem)
             case Adopt(adoption=adoption):
-                changes = {"adoption": adoption, "used_generation": 7, "position": (1, 10), "problem": ""}
-                self.replicas[node] = replace(self.replicas[node], **changes)
+                self.replicas[node] = replace(
+                    self.replicas[node], adoption=adoption, used_generation=7, position=(1, 10), problem=""
+                )
             case Rebuild(primary=primary) if self.replicas[primary].in_force is None:
                 self.waiting[node] = order
             case Rebuild(adoption=adoption):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import product
+from typing import Any
 
 import pytest
 
@@ -150,7 +151,7 @@ class ReplicatedCluster(SmallCluster):
         found = explain_group(self.view, "g", decision_time_at(self.view, self.wall_s(), {}, {}))
         return "; ".join((*found.waits_for, *found.why_not_running, *found.what_would_help))
 
-    def change(self, **values: object) -> None:
+    def change(self, **values: Any) -> None:
         """Change settings of the replicated resource."""
         self.put(keys.SPEC_RESOURCE + "r", replace(self.view.resources["r"].record, **values))
 
@@ -159,7 +160,7 @@ class ReplicatedCluster(SmallCluster):
         self.put(keys.INTENT_GROUP + "g", replace(self.view.intent("g"), move=Move(id=f"to {to}", to=to)))
         self.run()
 
-    def disconnect(self, node: int, **state: object) -> None:
+    def disconnect(self, node: int, **state: Any) -> None:
         """Let a replica stop following the primary. It then has this state."""
         primary = self.replicas[self.owner]
         followers = {other: position for other, position in primary.followers.items() if other != node}

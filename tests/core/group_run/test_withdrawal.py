@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any, Literal
+
 import pytest
 
 from decisions.group_stage import GroupStage
@@ -29,7 +31,7 @@ class Anycast:
         for node in (1, 2, 3):
             self.server(node, passes=True)
 
-    def change(self, resource: str, **fields: object) -> None:
+    def change(self, resource: str, **fields: Any) -> None:
         self.cluster.put(keys.SPEC_RESOURCE + resource, replace(self.view.resources[resource].record, **fields))
 
     def server(self, node: int, *, passes: bool) -> list[int]:
@@ -42,7 +44,7 @@ class Anycast:
         self.cluster.reports(own, "online" if passes else "failed", "")
         return self.announcing()
 
-    def gateway(self, node: int, state: str) -> list[int]:
+    def gateway(self, node: int, state: Literal["passed", "failed", "recovering"]) -> list[int]:
         self.stage.result(f"n{node}", "gateway", state)
         return self.announcing()
 

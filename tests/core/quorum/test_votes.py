@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import random
+from typing import Any
 
 import pytest
 
@@ -97,10 +98,10 @@ class Store:
         self.next_id = 100
         self.removed: list[int] = []
 
-    def change(self, **fields: object) -> None:
+    def change(self, **fields: Any) -> None:
         self.picture = replace(self.picture, **fields)
 
-    def node(self, node: int, **fields: object) -> None:
+    def node(self, node: int, **fields: Any) -> None:
         self.change(nodes={**self.picture.nodes, node: replace(self.picture.nodes[node], **fields)})
 
     @property

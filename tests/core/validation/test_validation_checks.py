@@ -48,8 +48,8 @@ HOSTS = {name: tuple(one.address for one in facts.addresses) for name, facts in 
 
 
 def report(
-    changed: dict[str, dict[str, object]] | None = None,
-    paths: dict[tuple[str, str, str], dict[str, object]] | None = None,
+    changed: dict[str, dict[str, Any]] | None = None,
+    paths: dict[tuple[str, str, str], dict[str, Any]] | None = None,
     **measured: object,
 ) -> ValidationReport:
     """Return the report about three machines without faults, except for these changes."""
@@ -168,7 +168,7 @@ def test_every_machine_must_check_the_shared_storage_and_see_the_disk_that_the_c
 
 
 def test_reservation_must_keep_all_other_machines_out() -> None:
-    disks: dict[str, dict[str, object]] = {name: {"disks": {"/dev/a": ""}} for name in NAMES}
+    disks: dict[str, dict[str, Any]] = {name: {"disks": {"/dev/a": ""}} for name in NAMES}
     trials = {"n1": {"/dev/a": "held"}, "n2": {"/dev/a": "refused"}, "n3": {"/dev/a": "refused"}}
     assert found(report(disks, reservations=trials)) == set()
     assert found(report(disks, reservations={**trials, "n2": {"/dev/a": "taken"}, "n3": {}})) == {

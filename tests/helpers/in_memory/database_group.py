@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory
 
@@ -50,12 +52,12 @@ class DatabaseGroup:
         for node in (primary, *members):
             await self.reports(node, followers=members if node == primary else ())
 
-    async def reports(self, node: int, **fields: object) -> None:
+    async def reports(self, node: int, **fields: Any) -> None:
         """Change these fields in the report of a replica."""
         known = self.world.view.replicas.get(self.spec.id, {}).get(node)
         fact = known.record if known is not None else ReplicaFact(incarnation=f"{node}.a", data="d", complete=True)
         await self.world.put((keys.fact_replica(node, self.spec.id), replace(fact, **fields)))
 
-    async def details(self, node: int, **fields: object) -> None:
+    async def details(self, node: int, **fields: Any) -> None:
         """Let a replica report these details, and no others."""
         await self.reports(node, details=replace(ReplicaDetails(), **fields))

@@ -6,6 +6,7 @@ import os
 import socket
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from in_memory.task_context import GivenContext
@@ -26,7 +27,7 @@ class Watched:
         self.context.processes = {"service": 1}
         self.watch = PortCheck(self.context)
 
-    def change(self, **properties: object) -> None:
+    def change(self, **properties: Any) -> None:
         """Change the specification of the node."""
         (own,) = self.context.replica.nodes
         self.context.replica = replace(self.context.replica, nodes=(replace(own, **properties),))

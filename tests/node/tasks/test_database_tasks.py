@@ -10,6 +10,7 @@ import os
 import threading
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
+from typing import Any
 
 import pytest
 from in_memory.commands_run import run
@@ -302,7 +303,7 @@ async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
 
 @pytest.mark.parametrize("other", [{"generation": 0}, {"cluster_id": "another"}])
 async def test_local_copy_of_another_cluster_or_generation_is_not_compared(
-    world: NodeInMemory, tmp_path: Path, other: dict[str, object]
+    world: NodeInMemory, tmp_path: Path, other: dict[str, Any]
 ) -> None:
     path = FilePaths(tmp_path / "node1").database_copy
     await copies(world, tmp_path).check()

@@ -8,7 +8,7 @@ cluster cannot decrypt these files, so they are not restored there.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, Literal
 
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.execution.context import Context
@@ -69,7 +69,7 @@ async def _put(
     known, there = view.resources.get(spec.id), view.checkpoints.get((spec.id, point.id))
     specified = keys.SPEC_RESOURCE + spec.id
     guards = with_damaged_revisions(view, (guard(specified, known), guard_intent(view, spec.group)))
-    slot = "b" if there is not None and there.record.slot == "a" else "a"
+    slot: Literal["a", "b"] = "b" if there is not None and there.record.slot == "a" else "a"
     for number in range(state.chunks):
         chunk = wanted.chunks[keys.checkpoint_chunk(spec.id, point.id, state.slot, number)]
         put = Put(keys.checkpoint_chunk(spec.id, point.id, slot, number), chunk)

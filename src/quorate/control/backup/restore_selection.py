@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import Final
+from typing import Any, Final
 
 from quorate.control.execution.lookup import find_node
 from quorate.control.groups.durability import NODE_LISTS
@@ -161,7 +161,7 @@ def translate_node_numbers(
     for resource in list(wanted.resources.values()):
         owners = _owners(resource.possible_owners, numbers)
         values = with_nodes(resource.properties, {str(old): str(new) for old, new in numbers.items()}.get)
-        name, lists = wanted.full_name(resource), dict[str, tuple[str, ...]]()
+        name, lists = wanted.full_name(resource), dict[str, Any]()
         for field in NODE_LISTS:  # the name of a missing node stays, so that the rule holds if this node joins
             given = {one.casefold(): one for one in getattr(resource, field)}
             renamed = (new if (new := new_names.get(key, one)).casefold() != key else one for key, one in given.items())

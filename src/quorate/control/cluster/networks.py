@@ -7,6 +7,7 @@ working network, or if clients would lose a network with a service address.
 from __future__ import annotations
 
 import ipaddress
+from typing import Any
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.lookup import find_interface, find_network
@@ -37,7 +38,7 @@ def change_network(
         raise Refused(problems)
     if "metric" in values and "auto_metric" not in values:
         values["auto_metric"] = False  # a metric that is set turns auto_metric off (behaviours 01 §5.2)
-    wanted = replace(spec, **values)
+    wanted = replace(spec, **dict[str, Any](values))
     if wanted == spec:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = _role_problems(view, spec, wanted)

@@ -25,7 +25,7 @@ from quorate.model.records import guard
 from quorate.model.shown_text import counted
 from quorate.schema.quorum import QuorumRequest
 
-MODELS: Final = get_args(QuorumModel)
+MODELS: Final[tuple[QuorumModel, ...]] = get_args(QuorumModel)
 
 
 def set_quorum(

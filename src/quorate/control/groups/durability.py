@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
+from typing import Any, Final
 
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.names import unknown_name
@@ -101,7 +101,7 @@ def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: Resourc
 def with_renamed_node(view: ClusterView, former: str, name: str) -> Iterator[ResourceSpec]:
     """Yield the new specification of each resource that names a node which is renamed."""
     for known in view.resources.values():
-        lists = {
+        lists: dict[str, Any] = {
             field: tuple(name if one.casefold() == former.casefold() else one for one in getattr(known.record, field))
             for field in NODE_LISTS
         }

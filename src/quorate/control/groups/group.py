@@ -7,7 +7,7 @@ state.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Any, Final
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of
@@ -115,7 +115,7 @@ def change_group(
     return audited(change, change_context, "set", "group", detail)
 
 
-def _fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: list[Problem]) -> dict[str, object]:
+def _fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: list[Problem]) -> dict[str, Any]:
     """Return the given properties as fields of the group's record, with numbers instead of names of nodes.
 
     Return an empty result if there are problems.
@@ -228,7 +228,7 @@ def group_online(
         online_requested_at_s=change_context.at_s,
         ignore_start_order=ignore_start_order,
         accepted_loss=loss,
-        **({"move": move} if move is not None else {}),
+        move=move if move is not None else intent.move,
     )
     operation = move.id if move is not None else ""
     detail = "without the missing replicas" if accept_loss else ""

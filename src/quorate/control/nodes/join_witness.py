@@ -76,10 +76,10 @@ def enrol_witness(
                 version=VERSION,
             )
         )
-    if problems:
+    if problems or key_hash is None:
         raise Refused(problems)
     used = replace(record, used_by=key_hash, used_at=change_context.at)
-    key = keys.WITNESS + (key_hash or "")
+    key = keys.WITNESS + key_hash
     enrolled = EnrolledWitness(
         name=request.name, address=request.address, peer_port=request.peer_port, keys_number=newest_key_number(view)
     )

@@ -75,7 +75,7 @@ def _not_settable(kind: PropertyClass, name: str, where: str) -> Problem:
     return error("property_unknown", where=where, similar=similar, property=quoted(name), kind=kind.name)
 
 
-def fields_of(kind: PropertyClass, values: Mapping[str, PropertyValue]) -> dict[str, object]:
+def fields_of(kind: PropertyClass, values: Mapping[str, PropertyValue]) -> dict[str, Any]:
     """Return checked values as fields of the record. The values have the names of Quorate."""
     definitions = {d.name: d for d in kind.settable}
     return {name: _as_field(definitions[name], value) for name, value in values.items()}

@@ -21,7 +21,7 @@ import signal
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, Unpack
 
 from quorate.adapters.etcd.data_file import has_wrong_log
 from quorate.adapters.quorum_storage.opening import open_storage
@@ -49,7 +49,7 @@ from quorate.runtime.process_setup import etcd_environment
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
-from quorate.wire.quorum_channel import DATA_FOLDER, StorageOrder
+from quorate.wire.quorum_channel import DATA_FOLDER, StatusChanges, StorageOrder
 
 NOTE_INTERVAL_S: Final = 5.0
 """Seconds between two writes of the newest log position to this node's disk.
@@ -445,7 +445,7 @@ class QuorumStorageProcess:
     def _report_loss(self, lost: StorageLost, remedy: str = "wait: the node tries again by itself") -> None:
         self._update_status(reached=False, code="quorum_storage_lost", problem=str(lost), remedy=remedy)
 
-    def _update_status(self, **changes: object) -> None:
+    def _update_status(self, **changes: Unpack[StatusChanges]) -> None:
         code = changes.get("code", self._server.storage_status.code)
         if (
             code and code != self._server.storage_status.code

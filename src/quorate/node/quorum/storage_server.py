@@ -6,6 +6,7 @@ import asyncio
 import os
 from collections.abc import Callable
 from pathlib import Path
+from typing import Unpack
 
 from quorate.model.base import decode, replace
 from quorate.wire import quorum_channel as channel
@@ -46,7 +47,7 @@ class QuorumStorageServer:
             writer.close()
         self._path.unlink(missing_ok=True)
 
-    def update_status(self, **changes: object) -> None:
+    def update_status(self, **changes: Unpack[channel.StatusChanges]) -> None:
         """Change the status of the storage process, and send the status to the service if it differs."""
         storage_status = replace(self.storage_status, **changes)
         if storage_status == self.storage_status:

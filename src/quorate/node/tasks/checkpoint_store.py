@@ -11,7 +11,7 @@ resource are not saved either.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, Literal
 
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
@@ -100,7 +100,7 @@ class CheckpointWriter:
             return None
         chunks = [content[at : at + CHUNK_BYTES] for at in range(0, len(content), CHUNK_BYTES)]
         before = former.record if former is not None else CheckpointState()
-        slot = "b" if before.slot == "a" and before.chunks else "a"
+        slot: Literal["a", "b"] = "b" if before.slot == "a" and before.chunks else "a"
 
         def put(number: int) -> Put:
             return Put(keys.checkpoint_chunk(resource, own, slot, number), chunks[number])

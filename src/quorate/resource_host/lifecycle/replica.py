@@ -11,7 +11,7 @@ import contextlib
 import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Final, Protocol
+from typing import Any, Final, Protocol, TypedDict, Unpack
 
 from quorate.files.paths import make_folder, write_file
 from quorate.model.base import Value, decode, encode, replace
@@ -43,6 +43,17 @@ class Remembered(Value, frozen=True, kw_only=True):
     """The identity of the data."""
     request: str = ""
     """The id of the last request of a person that was carried out."""
+
+
+class _Changes(TypedDict, total=False):
+    """New values for fields of `Remembered`."""
+
+    number: int
+    adoption: int
+    used_generation: int
+    complete: bool
+    data: str
+    request: str
 
 
 class ReplicaHost(Protocol):
@@ -252,9 +263,10 @@ class HostedReplica:
 
     def _details(self) -> ReplicaDetails:
         details = self._type.details()
-        return replace(details, **{name: readable(getattr(details, name)) for name in DETAIL_TEXTS})
+        texts: dict[str, Any] = {name: readable(getattr(details, name)) for name in DETAIL_TEXTS}
+        return replace(details, **texts)
 
-    async def _remember(self, **changes: object) -> None:
+    async def _remember(self, **changes: Unpack[_Changes]) -> None:
         """Change what is remembered, first on the disk. Changes keep their order, also if their caller is cancelled."""
 
         async def change() -> None:

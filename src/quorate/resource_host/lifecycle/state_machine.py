@@ -124,7 +124,7 @@ def _stop_failed(resource: HostedResource, detail: str, now_s: float) -> Step:
     return _with_status(resource, ResourceStatus(ReportedState.UNABLE_TO_STOP, detail), now_s), (Show(),)
 
 
-def _progress_reported(resource: HostedResource, detail: str, number: int | None, now_s: float) -> Step:
+def _progress_reported(resource: HostedResource, detail: str, number: int, now_s: float) -> Step:
     if resource.phase not in (Phase.STARTING, Phase.STOPPING) or (detail, number) == resource.last_report:
         return resource, ()
     resource = replace(resource, last_report=(detail, number), shown=replace(resource.shown, detail=detail))

@@ -18,7 +18,7 @@ from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import port_property
 from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder
 from quorate.runtime.overriding import override
-from quorate.runtime.shell_scripts import read_script
+from quorate.runtime.shell_scripts import ShellScript, read_script
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere
 
 _USER: Final = re.compile(r"([A-Za-z_][A-Za-z0-9_.-]*)=([^\r\n]+)")
@@ -101,7 +101,7 @@ class SambaShare(SharedFolder):
     manifest: ClassVar[Manifest] = MANIFEST
     packages: ClassVar[tuple[str, ...]] = ("samba",)
     messages = "/^Copyright|^smbd version/d; p"
-    preparation = ADD_USERS
+    preparation: ClassVar[ShellScript | None] = ADD_USERS
     question = struct.pack(">I", len(_NEGOTIATION)) + _NEGOTIATION
 
     @override

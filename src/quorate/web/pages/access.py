@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Mapping
-from typing import Final
+from typing import Any, Final
 from urllib.parse import quote
 
 from quorate.model.amounts import amount_text, read_amount
@@ -96,7 +96,7 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
         secrets=secrets,
         action="reboot" if action == "reboot" else "off",
     )
-    wanted = replace(wanted, **numbers)
+    wanted = replace(wanted, **dict[str, Any](numbers))
     stored = STORED if present and "password" in present.secrets else "is stored encrypted"
     made = Dialog(
         title="Add a fence device",

@@ -9,6 +9,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
+from typing import Any
 
 from quorate.files.drbd import Status
 from quorate.model.base import replace
@@ -48,7 +49,7 @@ class Disk:
         assert self.metadata is not None
         return self.metadata.ancestry
 
-    def change(self, **changes: object) -> None:
+    def change(self, **changes: Any) -> None:
         assert self.metadata is not None
         self.metadata = replace(self.metadata, **changes)
 

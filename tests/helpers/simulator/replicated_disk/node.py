@@ -275,6 +275,6 @@ def _names(setting: Setting) -> tuple[str, ...]:
     return tuple(REPLICAS[member].node for member in setting.members)
 
 
-def with_phase(assignment: Assignment, **changes: object) -> Assignment:
+def with_phase(assignment: Assignment, **changes: Any) -> Assignment:
     """Return the next assignment."""
     return replace(assignment, number=assignment.number + 1, **changes)

@@ -16,6 +16,7 @@ import random
 from collections import Counter
 from copy import copy
 from itertools import combinations, count
+from typing import Any
 
 from quorate.core.replication.durability import InForce, Ordered, Policy, UseSetting, WriteRecord, next_step
 from quorate.core.replication.replica import Follow, NoteComplete, NoteIncomplete, Rebuild, Seal, may_lead, replica_step
@@ -223,7 +224,7 @@ class ReplicatedDatabase:
 
     # ---------------------------------------------------------------- the coordinator
 
-    def _change(self, view: Records, **changes: object) -> None:
+    def _change(self, view: Records, **changes: Any) -> None:
         """Give the group its next assignment, if it runs."""
         if view.assignment.phase == "run":
             following = replace(view.assignment, number=view.assignment.number + 1, **changes)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
-from typing import Final, NoReturn
+from typing import Final, NoReturn, Unpack
 
 from quorate.model.base import encode, replace
 from quorate.resources.job_schedule import last_time_s, schedule_problem
@@ -20,7 +20,7 @@ from quorate.resources.postgresql.backups.archive import (
 )
 from quorate.resources.postgresql.backups.catalog import Backup, Catalog, begin_of
 from quorate.resources.postgresql.backups.other_data import Origin, OtherData
-from quorate.resources.postgresql.backups.record import BackupRecord, StoredRecord
+from quorate.resources.postgresql.backups.record import BackupRecord, RecordChanges, StoredRecord
 from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, Repository
 from quorate.resources.postgresql.backups.writer import (
     TAKE,
@@ -139,7 +139,7 @@ class Keeper:
         if not self.writes:
             raise ResourceFailed(self.problem)
 
-    async def _note(self, **fields: object) -> None:
+    async def _note(self, **fields: Unpack[RecordChanges]) -> None:
         await self._record.change(self._repository.location, **fields)
 
     async def look(self, *, finds_gaps: bool = False, takes: bool = False) -> Catalog:

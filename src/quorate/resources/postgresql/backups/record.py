@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import secrets
+from typing import TypedDict, Unpack
 
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import BACKUP_RECORD
@@ -32,6 +33,19 @@ class BackupRecord(Value, frozen=True, kw_only=True):
     def at(self, location: str) -> BackupRecord:
         """Return what is known about the repository at a location."""
         return self if location == self.location else BackupRecord(writer=self.writer, location=location)
+
+
+class RecordChanges(TypedDict, total=False):
+    """New values for fields of `BackupRecord`."""
+
+    only_reads: bool
+    timeline: int
+    backup: str
+    backup_s: float
+    verified_s: float
+    verify_began_s: float
+    verify_failed_s: float
+    loss: str
 
 
 class StoredRecord:
@@ -73,7 +87,7 @@ class StoredRecord:
             self.value, self._stored, self._token = record, record, self._context.token
         return self.value
 
-    async def change(self, location: str, **fields: object) -> None:
+    async def change(self, location: str, **fields: Unpack[RecordChanges]) -> None:
         """Change fields of the owned record. If they cannot be stored now, the next call stores them."""
         async with self._one:
             self.value = record = replace((await self.own()).at(location), **fields)
