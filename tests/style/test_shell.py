@@ -19,7 +19,9 @@ STARTS_SHELL: Final = re.compile(r'"(?:/usr)?(?:/bin/)?(?:ba|da)?sh",\s*"-\w*c\w
 SHELL_CODE: Final = re.compile(rf'^{SHEBANG}|"\$[\w@{{(]|\|\| exit|; done\b|; fi\b|>\s?/dev/null|2>&1')
 ALLOWED: Final = {
     "src/quorate/runtime/shell_scripts.py": (2, "runs the files"),
-    "src/quorate/importers/keepalived_checks.py": (2, "passes on a command of the user"),
+    "src/quorate/adapters/process/first_process.py": (1, "is Perl"),
+    "src/quorate/adapters/process/guard_process.py": (1, "is Perl"),
+    "src/quorate/importers/keepalived_checks.py": (1, "passes on a command of the user"),
     "src/quorate/lab/type_check/replicas.py": (2, "runs two commands of the user"),
     "src/quorate/demo/services.py": (3, "runs single commands, as an administrator would"),
     "src/quorate/resources/postgresql/backups/recovery.py": (1, "composes the setting restore_command"),
@@ -60,6 +62,7 @@ def lines_with_shell(source: str) -> set[int]:
     return lines
 
 
+@pytest.mark.needs("shellcheck")
 def test_shellcheck_finds_nothing(tmp_path: Path) -> None:
     scripts = list(filter(is_script, repository_files()))
     assert {ROOT / "test", ROOT / ".ci/run", ROOT / "src/quorate/runtime/shell/leave-node.sh"} <= set(scripts)
