@@ -23,7 +23,7 @@ ALLOWED: Final = {
     "src/quorate/adapters/process/guard_process.py": (1, "is Perl"),
     "src/quorate/importers/keepalived_checks.py": (1, "passes on a command of the user"),
     "src/quorate/lab/type_check/replicas.py": (2, "runs two commands of the user"),
-    "src/quorate/demo/services.py": (3, "runs single commands, as an administrator would"),
+    "src/quorate/demo/services.py": (1, "runs single commands, as an administrator would"),
     "src/quorate/resources/postgresql/backups/recovery.py": (1, "composes the setting restore_command"),
     "src/quorate/resources/postgresql/backups/repository.py": (1, "composes the line that starts pgBackRest"),
     "bench/pacemaker.py": (1, "gives files their first line"),

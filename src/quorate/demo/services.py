@@ -34,48 +34,19 @@ from quorate.lab.probes.probing import probing
 from quorate.lab.shared_disks import SharedDisks, path
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
+from quorate.runtime.shell_scripts import read_script
 
 SOURCE: Final = Path(__file__).resolve().parents[3]
 TUTORIAL: Final = "docs/howto/write-a-resource-type.md"
 DATA: Final = f"{SHARED_POINT}/database"
-BINARIES: Final = "$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)"
-"""Words of a shell command for the folder with the newest programs of PostgreSQL."""
 COMMAND_LIMIT_S: Final = 120.0
 ALL_ANSWER_LIMIT_S: Final = 60.0
 
-PREPARE: Final = f"""
-systemctl unmask nginx
-cat >/etc/nginx/nginx.conf <<END
-user www-data;
-pid /run/nginx.pid;
-events {{}}
-http {{ access_log off; server {{ listen 80; location / {{ return 200 "$HOSTNAME"; }} }} }}
-END
-install -d /srv/www /etc/quorate/types
-echo "$HOSTNAME" >/srv/www/index.html
-cp {SHARED_POINT}/static_site.py /etc/quorate/types/
-install {SHARED_POINT}/{AGENT} /usr/sbin/
-"""
-"""Install the settings of the services on a machine. Each service answers with the name of its machine."""
+PREPARE: Final = read_script(__file__, "prepare-machine", SHARED_POINT=SHARED_POINT, AGENT=AGENT)
 
-MAKE_DATABASE: Final = f"""
-cd /
-install -d -o postgres {DATA}
-setpriv --reuid postgres --regid postgres --clear-groups {BINARIES}/initdb --no-sync -A trust -D {DATA} >/dev/null
-echo "host all all 10.77.9.0/24 trust" >>{DATA}/pg_hba.conf
-echo "listen_addresses = '*'" >>{DATA}/postgresql.conf
-echo {BINARIES}
-"""
+MAKE_DATABASE: Final = read_script(__file__, "make-database", DATA=DATA)
 
-FILL_DISKS: Final = f"""
-install -d /srv/orders /srv/files
-mount {path("orders")} /srv/orders
-cp -a {DATA} /srv/orders/data
-mount {path("files")} /srv/files
-install -d -m 777 /srv/files/public
-umount /srv/orders /srv/files
-"""
-"""Write a database and an empty folder to the disks, as an administrator does once on one machine."""
+FILL_DISKS: Final = read_script(__file__, "fill-disks", ORDERS=path("orders"), DATA=DATA, FILES=path("files"))
 
 MAKE_TABLE: Final = "create table written (at timestamptz default now(), node text)"
 WRITE: Final = "insert into written (node) values (trim(pg_read_file('/etc/hostname'))) returning node"
