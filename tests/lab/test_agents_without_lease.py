@@ -14,7 +14,6 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("ocf")]
 NODES = ("node1", "node2", "node3")
 ADDRESS, LINK = "10.77.9.131", "/run/agent-link"
-LOG = "/var/log/quorate/agent-stop.log"
 SYMLINK = ("heartbeat:symlink", f"link={LINK}", "target=/etc/hostname")
 IPADDR2 = ("heartbeat:IPaddr2", f"ip={ADDRESS}", "cidr_netmask=24")
 OTHER_SYMLINK = ("heartbeat:symlink", f"link={LINK}-2", "target=/etc/hostname")
@@ -25,6 +24,16 @@ def agent(cluster: Cluster, node: str, *words: str) -> Iterator[None]:
     cluster.scenario.cli(node, "add", f"on-{node}", "--agent", *words, "--preferred", node)
     yield
     cluster.scenario.cli(node, "group", "destroy", f"on-{node}", "--yes")
+
+
+@contextlib.contextmanager
+def interface_down(cluster: Cluster) -> Iterator[None]:
+    """IPaddr2 on node1 then reports a stop, but leaves its address."""
+    cluster.execute("node1", "ip", "link", "set", "net-client", "down")
+    try:
+        yield
+    finally:
+        cluster.execute("node1", "ip", "link", "set", "net-client", "up")
 
 
 def holders(cluster: Cluster, test: str) -> list[str]:
@@ -53,16 +62,20 @@ def test_agents_on_every_node_run_again_after_an_outage_of_all_networks(three_ma
         under_watch(cluster),
     ):
         assert [holders(cluster, one) for one in changes] == [[node] for node in NODES]
-        cluster.execute("node1", "ip", "link", "set", "net-client", "down")  # IPaddr2 then skips its stop
-        try:
+        with interface_down(cluster):
             cluster.lab.silence()
-            until("the node notices that", lambda: bool(holders(cluster, f"grep -qs 'still on this node' {LOG}")))
-        finally:
-            cluster.execute("node1", "ip", "link", "set", "net-client", "up")
-        until("each agent has undone its change", lambda: not any(holders(cluster, one) for one in changes))
+            until("each agent has undone its change", lambda: not any(holders(cluster, one) for one in changes))
         cluster.lab.heal()
         until("each agent runs again", lambda: all(holders(cluster, one) for one in changes))
         cluster.until_answering(*NODES)
+
+
+def test_address_leaves_an_interface_that_is_down_before_it_starts_on_another_node(three_machines: Cluster) -> None:
+    cluster = three_machines
+    with agent(cluster, "node1", *IPADDR2):
+        with interface_down(cluster):
+            cluster.scenario.cli(2, "group", "move", "on-node1", "--to", "node3", "--wait")
+        assert holders(cluster, f"ip address | grep -q {ADDRESS}") == ["node3"]
 
 
 @variant

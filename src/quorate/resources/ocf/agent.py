@@ -20,6 +20,7 @@ in the folder `pacemaker` stand in for them.
 from __future__ import annotations
 
 import functools
+import ipaddress
 import os
 import re
 from collections.abc import Mapping
@@ -110,7 +111,7 @@ NEED_NO_DISK: Final = frozenset(ADDRESS_PARAMETERS) | {
 
 Others can take a missing file for a stopped service: without its XML file, VirtualDomain leaves the machine running.
 """
-FIND_ADDRESS: Final = read_script(__file__, "find-address")
+REMOVE_ADDRESS: Final = read_script(__file__, "remove-address")
 
 
 class OcfAgent(SandboxedService):
@@ -153,11 +154,6 @@ class OcfAgent(SandboxedService):
         name = f"{self.provider}:{self.agent}"
         if may_use_disk and name not in NEED_NO_DISK:
             raise ResourceFailed("its stop proves nothing, because its files may have gone with a disk of the cluster")
-        if address := self.context.properties.get(ADDRESS_PARAMETERS.get(name, "")):
-            words = shell_command(FIND_ADDRESS, str(address))
-            found = await self._run(words, await self._environment("stop", 0, is_probe=False), ADDRESS_CHECK_MS)
-            if found.exit_code != 0 or any(line.split()[1:2] != ["lo"] for line in found.output.splitlines()):
-                raise ResourceFailed(f"the address {address} is still on this node, although stop has succeeded")
 
     async def _probe(self) -> CallEnd:
         if self._sandbox is None:
@@ -278,7 +274,21 @@ class OcfAgent(SandboxedService):
         if end.exit_code is None and end.signal is None:
             limit = f"{LIMITS[action]}={limit_ms}" if action in LIMITS else f"{limit_ms} ms"
             return CallEnd(exit_code=None, output=f"{end.output}\n{_REASON}the limit is {limit}")
+        if action == "stop" and end.exit_code in RUNS | {NOT_RUNNING} and await self._keeps_address(environment):
+            return CallEnd(exit_code=1, output=f"{_REASON}it reports success, but the address is still on this node")
         return end
+
+    async def _keeps_address(self, environment: dict[str, str]) -> bool:
+        """Finish a stop that the agent has skipped. Return True if its address may still be on this node."""
+        given = self.context.properties.get(ADDRESS_PARAMETERS.get(f"{self.provider}:{self.agent}", ""))
+        if self._refusal is not None:
+            return False  # the agent has added nothing, so the address may be the node's own
+        try:
+            address = ipaddress.ip_address(str(given))
+        except ValueError:
+            return False
+        end = await self._run(shell_command(REMOVE_ADDRESS, str(address)), environment, ADDRESS_CHECK_MS)
+        return end.exit_code != 0
 
     @classmethod
     def _limit_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
