@@ -9,7 +9,6 @@ import json
 from collections.abc import Iterator
 
 import pytest
-from in_soak import variant
 from real_nodes.made_labs import node_states, quorate, quorate_output, run_program, shown
 from real_nodes.shared_clusters import SHARED
 from real_nodes.under_watch import until
@@ -43,7 +42,6 @@ def test_machine_of_a_running_node_reports_its_state_and_cannot_be_cleaned_up(la
     assert "node_runs" in refused.stderr
 
 
-@variant
 def test_cluster_and_node_can_be_renamed_while_groups_run(lab: Lab) -> None:
     run_program(lab, "app", "/bin/sleep 86396.5", "--preferred", "node2")
     quorate_output(lab, 1, "node", "rename", "node2", "annex")

@@ -91,6 +91,7 @@ def test_group_fails_over_while_every_task_that_is_not_essential_raises_errors(l
         assert shown(lab, "incident", "list")["incidents"] == []
     until("the tasks work again", lambda: bool(shown(lab, "incident", "list")["incidents"]), LIMIT_S)
     until("the other node has reported its errors", lambda: bool(failed_tasks(lab, 2)), LIMIT_S)
+    lab.power_on(3, PROGRAM)
 
 
 @pytest.mark.shows("fencing")
@@ -100,8 +101,7 @@ def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab:
     for machine in lab.plan.node_machines:
         with (Path(lab.backend.environment(machine)[ROOT_ENVIRONMENT]) / "etc/quorate/node.toml").open("a") as file:
             print(f'fence_agents = "{short}/agents"', file=file)
-    lab.power_on(3, PROGRAM)
-    for node in SURVIVORS:  # the services read the folder of the agents at their start
+    for node in (*SURVIVORS, 3):  # the services read the folder of the agents at their start
         lab.kill(node, ["service"])
     until("the services are back", lambda: len(services(lab)) == 2 and bool(shown(lab, "fence", "list")), LIMIT_S)
     (short / "7").write_text("on")

@@ -10,7 +10,6 @@ import shutil
 from collections.abc import Iterator
 
 import pytest
-from in_soak import variant
 from promises import check_nothing_lost
 from real_nodes.made_labs import group_names, quorate, quorate_output, shown, voters_up
 from real_nodes.real_processes import priority_of
@@ -80,7 +79,7 @@ def test_witness_host_and_its_member_have_the_priority_of_a_node(witness: Witnes
     assert [priority_of(pid) for pid in witness.processes()] == [(NICE, NICE)] * 2
 
 
-@variant
+@pytest.mark.soak
 def test_a_witness_gets_new_keys_when_they_are_replaced(lab: Lab, witness: Witness) -> None:
     """The witness restarts when its turn comes, and the nodes accept it. The next test needs its vote."""
     quorate_output(lab, 1, "cluster", "replace-keys", "--wait", "--timeout", "60")
@@ -126,7 +125,7 @@ def test_witness_that_lost_its_data_gets_a_new_member_and_votes_again(lab: Lab, 
     assert [path.name for path in (witness.folder / "members").iterdir()] != [former]
 
 
-@variant
+@pytest.mark.soak
 def test_witness_that_stopped_before_its_new_member_had_data_gets_another_member(lab: Lab, witness: Witness) -> None:
     """The folder of the data exists then, but contains no log."""
     witness.stop()
