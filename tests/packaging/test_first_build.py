@@ -1,4 +1,4 @@
-"""One command builds the package on a new Debian, and takes only files with the locked hashes.
+"""On a new Debian, one command builds the package from files with the locked hashes, and plain pytest passes.
 
 The tests use the last commit, as `scripts/on-debian` does.
 """
@@ -7,11 +7,14 @@ from __future__ import annotations
 
 import json
 import platform
+import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from in_soak import SEED_VARIABLE
+from promises import FINDINGS
 from real_nodes.built_packages import ROOT, output_of
 
 pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1500), pytest.mark.needs("git", "mmdebstrap")]
@@ -64,3 +67,13 @@ def test_renewed_lock_is_complete_and_names_no_host(clone_with_tools: Path, prog
     output_of(clone_with_tools / "packaging/python", clone_with_tools / program, "renew")
     assert {name for name, files in json.loads(file.read_text()).items() if files} == before.keys()
     assert "://" not in file.read_text()
+
+
+def test_plain_pytest_passes_for_a_user_in_a_container(clone: Path) -> None:
+    """These are the first commands of CONTRIBUTING.md. A quick test that hides a need fails here."""
+    commands = "\n".join(re.findall(r"(?m)^    (.*)", (ROOT / "CONTRIBUTING.md").read_text())[:3])
+    own_variables = ("PYTEST_XDIST_WORKER", SEED_VARIABLE, FINDINGS)
+    on_debian = ("env", *(f"--unset={name}" for name in own_variables), clone / "scripts/on-debian", "bookworm")
+    output_of(*on_debian, "packaging/from-debian", "python3-venv")
+    output = output_of(*on_debian, "scripts/restricted", "container-user", "bash", "-ec", commands)
+    assert re.fullmatch(r"=+ \d+ passed in .*", output.splitlines()[-1]), output
