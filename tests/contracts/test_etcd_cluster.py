@@ -14,8 +14,8 @@ from servers.etcd_members import EtcdMembers, running_members
 from servers.etcd_pki import certificates, client_context
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.errors import NoAnswer
-from quorate.adapters.etcd.messages import WatchCreate
+from quorate.adapters.etcd.errors import NoAnswer, Refused
+from quorate.adapters.etcd.messages import Member, WatchCreate
 from quorate.adapters.etcd.program import EtcdMissing, find_binary
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Absent, Delete, Put
@@ -58,6 +58,17 @@ async def fill(store: EtcdStore) -> None:
 
 async def until_leaderless(etcd_client: EtcdClient, url: str) -> None:
     while (await etcd_client.status(url)).leader:  # noqa: ASYNC110 - a member does not tell when it loses its leader
+        await asyncio.sleep(0.02)
+
+
+async def promote_when_in_sync(etcd_client: EtcdClient, learner: int) -> tuple[Member, ...]:
+    """A commit does not wait for a learner, and etcd promotes only one that has 90 % of the log."""
+    while True:
+        try:
+            return await etcd_client.promote_member(learner)
+        except Refused as refusal:
+            if "in sync with leader" not in str(refusal):
+                raise
         await asyncio.sleep(0.02)
 
 
@@ -170,7 +181,7 @@ async def test_another_member_answers_requests_that_a_learner_refuses(tmp_path: 
                 store = EtcdStore(learner_first)
                 await store.commit([], [Put("/k", b"1")])
                 assert (await store.read(keys=["/k"])).items[0].value == b"1"
-            promoted = await etcd_client.promote_member(added.member.id)
+            promoted = await promote_when_in_sync(etcd_client, added.member.id)
             assert not any(member.isLearner for member in promoted)
             assert {member.name for member in await etcd_client.members()} == {"a", "b"}
 

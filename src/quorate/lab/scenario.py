@@ -25,6 +25,7 @@ from quorate.lab.cluster_start import RUN_LOG
 from quorate.lab.plan import MACHINE_ENVIRONMENT, LabError, Machine
 from quorate.model.base import decode, encode
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.schema.objects import NodeList
 
 ADDRESS = "10.77.9.100"
@@ -35,6 +36,7 @@ CHECK_INTERVAL_S = 0.05
 COMMAND_LIMIT_S = 60.0
 PROGRAM = commands.PROGRAM
 PYTHON = "/usr/bin/python3" if Path("/usr/bin/python3").exists() else sys.executable
+_SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACHINE_ENVIRONMENT)
 WEB_SERVER = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
 """The command line of the web server, without its address and port."""
 PROCESS = b"web_server.py"
@@ -164,9 +166,7 @@ class Scenario:
     def _add_server_on_loopback(self) -> str:
         with socket.create_server((f"{self.lab.plan.block}.100", 0)) as unused:
             address, port = unused.getsockname()
-        # With this variable, the lab counts the server among the processes of its node.
-        script = f'export {MACHINE_ENVIRONMENT}="$0/$QUORATE_NODE"; exec "$@" "$QUORATE_NODE"'
-        self._add_server(("/bin/sh", "-c", script, str(self.lab.folder), *WEB_SERVER, address, str(port)))
+        self._add_server(shell_command(_SERVE_AS_NODE, str(self.lab.folder), *WEB_SERVER, address, str(port)))
         return f"{address}:{port}"
 
     def _add_server(self, command: tuple[str, ...], *options: str) -> None:
