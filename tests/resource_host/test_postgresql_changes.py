@@ -85,7 +85,7 @@ async def answer_of(program: asyncio.subprocess.Process, statement: str) -> str:
 
 
 @pytest.mark.needs("postgresql")
-@pytest.mark.slow
+@pytest.mark.root
 async def test_commits_wait_for_two_copies_and_never_have_fewer_than_required(replicas: Replicas) -> None:
     async def commit_that_waits(row: int) -> asyncio.Task[str]:
         commit = asyncio.create_task(ask(1, f"CREATE TABLE t{row} ()"))

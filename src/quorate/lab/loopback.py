@@ -8,7 +8,6 @@ node, but the kernel still accepts connections for them.
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shutil
 import signal
@@ -17,6 +16,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.process.proc import children_of
 from quorate.files.lab_isolation import MARKER
 from quorate.lab.backends import Cut, SharedKernel, base_environment, is_stopped, kill, send, stop
 from quorate.lab.commands import ExecutionTarget
@@ -107,14 +107,19 @@ class Loopback(SharedKernel):
 
     @override
     def processes(self, machine: Machine) -> list[int]:
-        """Return the ids of all processes that have the node's mark in their environment."""
+        """Return the ids of all processes that have the node's mark in their environment, or may have it."""
         mark = f"{MACHINE_ENVIRONMENT}={self._folder / machine.name}".encode()
-        found = []
+        found, unreadable = list[int](), set[int]()
         for entry in os.listdir("/proc"):  # noqa: PTH208 - a Path per process is slow
-            if entry.isdigit():
-                with contextlib.suppress(OSError):
-                    if mark in Path(f"/proc/{entry}/environ").read_bytes().split(b"\0"):
-                        found.append(int(entry))
+            try:
+                if entry.isdigit() and mark in Path(f"/proc/{entry}/environ").read_bytes().split(b"\0"):
+                    found.append(int(entry))
+            except OSError as problem:
+                if isinstance(problem, PermissionError):
+                    unreadable.add(int(entry))
+        # In a container, even root cannot read the environment of another user, such as that of the console.
+        while children := unreadable.intersection(children_of(set(found))):
+            found += children
         return found
 
     def freeze(self, machine: Machine) -> None:
