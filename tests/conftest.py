@@ -31,6 +31,8 @@ settings.load_profile("quorate")
 """A property has no time limit, because the machine may be busy; `bench/` measures time. `./test` always uses the same
 examples. The soak uses new ones, and many more."""
 
+gc.set_threshold(50_000)  # `leaks` collects after each test anyway
+
 pytest_plugins = [
     "common_fixtures",
     "generous_limits",

@@ -30,7 +30,7 @@ COVERAGE: Final = ROOT / "build/coverage"
 WRITTEN_BY_THE_SOAK: Final = (soak.RECORD, "docs/conformance.md", "docs/conformance.json")
 ANY_ORDER: Final = ("--dist", "worksteal")
 FILE_BY_FILE: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--durations=12")
-WITHOUT_NODES: Final = ("-n", "2", *ANY_ORDER, "-m", "not (root or etcd or soak)")
+WITHOUT_NODES: Final = ("-n", "3", *ANY_ORDER, "-m", "not (root or etcd or soak)")
 WITH_NODES: Final = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soak")
 
 
