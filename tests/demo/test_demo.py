@@ -52,6 +52,20 @@ def run(place: str, script: str) -> tuple[int, str]:
     return done.returncode, screen
 
 
+def tutorial(place: str) -> str:
+    """Return the commands of the page. Each runs when a reader would type it: after the group has arrived."""
+    page = (CLONE / "docs/howto/five-minutes.md").read_text()
+    owners = {"power-off 2": "node[13]", "power-on 2": "node2", "heal": "node2"}
+    commands = []
+    for words in re.findall(r"(?m)^\$ lab (.*)", page):
+        if place == "here" or not words.startswith("cut "):
+            commands.append(f"{LAB} {words}")
+        if words in owners:
+            arrived = f'{LAB} exec 1 -- quorate group list | grep -E "web +online +online +{owners[words]}"'
+            commands.append(f"timeout 60 sh -c 'until {arrived}; do sleep 0.5; done'")
+    return "; ".join(commands)
+
+
 def test_demo_shows_a_failover_with_the_fewest_privileges() -> None:
     """Other tests use the processors, too. So only the soak judges the lengths of the interruptions."""
     _, screen = run("container" if can_use_namespaces() else "here", "./demo")
@@ -69,7 +83,8 @@ def test_demo_shows_a_failover_with_the_fewest_privileges() -> None:
 def test_demo_keeps_a_cluster_on_which_its_suggested_commands_work(place: str) -> None:
     suggested = 'grep "^  .*quorate lab " <<<"$screen" | sed "s/^  sudo //"'
     demo = 'screen=$(./demo --keep) || failed=1; echo "$screen"; [[ ! $failed ]]'
-    status, screen = run(place, f'{demo}; {LAB} status; {LAB} status --json; eval "$({suggested})"')
+    steps = (demo, f"{LAB} status", f"{LAB} status --json", tutorial(place), f'eval "$({suggested})"')
+    status, screen = run(place, "; ".join(steps))
     assert status == 0
     assert "3 of 3 nodes up" in screen
     assert ("Left out" in screen) == ("the switch is off" not in screen) == (place != "here")
@@ -103,3 +118,11 @@ def test_demo_with_services_says_what_it_needs(place: str) -> None:
     assert status != 0
     assert "usage: ./demo" in screen
     assert "cannot start machines with systemd, because" in screen
+
+
+@pytest.mark.soak
+def test_interrupted_demo_says_one_sentence_and_removes_its_lab() -> None:
+    out = f'"${FOLDER_ENVIRONMENT}.out"'
+    has_started = f"until grep -qs 'node2 is started' {out}; do kill -0 $!; sleep 0.1; done"
+    _, screen = run("here", f"set -m; ./demo &>{out} & {has_started}; kill -INT -$!; wait $! || cat {out}")
+    assert "The demo was interrupted, and has removed its lab." in screen

@@ -7,6 +7,7 @@ exit status is 0 only if every check of the demo has passed.
 from __future__ import annotations
 
 import argparse
+import contextlib
 import os
 import signal
 import sys
@@ -94,6 +95,7 @@ class ThreeNodes(WebServerDemo):
 
 
 def _interrupted(number: int, _: object) -> NoReturn:
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # a second Ctrl-C would leave half of the lab
     sys.exit(128 + number)  # the exception also removes the lab
 
 
@@ -116,7 +118,7 @@ def main() -> int:
     options = parser.parse_args()
     replace_unprintable_characters()
     prefer_own_programs()
-    for number in (signal.SIGTERM, signal.SIGHUP):
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, _interrupted)
     chosen = Services if options.services else TwoNodes if options.two_nodes else ThreeNodes
     if reason := why_no_namespaces():
@@ -131,7 +133,8 @@ def main() -> int:
 
 def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
     folder: Path = default_folder(LAB)
-    clear(folder)
+    if clear(folder):
+        say(f"The lab {LAB} of an earlier run was removed.")
     demo: Demo | None = None
     try:
         demo = chosen(profile)
@@ -140,12 +143,15 @@ def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
         demo.run()
         if keep:
             demo.restart_all_nodes()
+            demo.scenario.forget_failures()
     except LabError as failure:
         print_problem(failure.problem)
         if demo is not None:
             demo.failures.append(failure.problem.what)
     except BaseException:
         clear(folder)
+        with contextlib.suppress(OSError):  # the terminal may be gone
+            say("The demo was interrupted, and has removed its lab.")
         raise
     if not keep:
         clear(folder)
