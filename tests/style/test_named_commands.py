@@ -13,6 +13,7 @@ from typing import Final
 
 import pytest
 from named_commands import GAP, fault_of, in_sentence, in_shell
+from needs import PROGRAMS
 
 ROOT: Final = Path(__file__).parents[2]
 Named = tuple[str, bool]
@@ -21,8 +22,7 @@ Named = tuple[str, bool]
 
 def in_page(text: str) -> Iterator[Named]:
     """Yield the commands of a page. Outside blocks of code, they may lack arguments."""
-    if "alias lab=" in text:
-        text = re.sub(r"alias lab=.*", "", text).replace("$ lab ", "$ quorate lab ").replace("`lab ", "`quorate lab ")
+    text = re.sub(r"(?m)(\$ |`|^    )lab ", r"\1quorate lab ", re.sub(r"alias lab=.*", "", text))
     text = re.sub(r"\[(--[^]]+|[A-Z][A-Z []+)\]+", lambda optional: optional[1].replace("[", ""), text)
     for number, part in enumerate(text.replace("\\\n", " ").split("```")):
         for line in part.splitlines():
@@ -89,6 +89,7 @@ def test_command_line_accepts_every_command(
         "Run `quorate group\nonline web`.",
         "Run `quorate group move --too NODE`.",
         "    sudo quorate group move",
+        "    lab power-of 2",
         "    quorate group move web node2 node3",
         "    quorate group move web \\\n      --timeout soon",
         "```\n$ quorate status | quorate network set a --role all\n```",
@@ -97,3 +98,22 @@ def test_command_line_accepts_every_command(
 )
 def test_wrong_command_is_found(page: str) -> None:
     assert any(fault_of(words, is_whole=is_whole) for words, is_whole in in_page(page))
+
+
+def test_pages_name_only_scripts_and_options_that_exist() -> None:
+    """Decisions and the changelog may name former ones."""
+    readers = {
+        "./demo": "src/quorate/demo/__main__.py",
+        "./test": "tests/helpers/runner/__main__.py",
+        "bench/all": "bench/all.py",
+        "scripts/simulate": "tests/helpers/simulator/command.py",
+    }
+    pages = {*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")} - {ROOT / "CHANGELOG.md", *ROOT.glob("docs/decisions/*")}
+    call = r"(?<![\w/.])(\./demo|\./test|(?:scripts|packaging|bench)/[\w-]+(?:\.py)?)(?=[\s`])((?: [\w,-]+)*)"
+    calls = {found for page in pages for found in re.findall(call, page.read_text())}
+    assert ("./demo", " --keep") in calls
+    for script, words in calls:
+        assert (ROOT / script).exists()
+        for option in re.findall(r"--[\w-]+", words):
+            assert re.search(rf"{option}(?![\w-])", (ROOT / readers.get(script, script)).read_text()), script + words
+        assert script != "scripts/setup" or set(words.split()) <= PROGRAMS.keys()

@@ -216,3 +216,10 @@ def test_no_test_checks_a_promise_with_a_plain_assertion() -> None:
         f"{path.name}: {line.strip()}" for path in files for line in path.read_text().splitlines() if plain.search(line)
     ]
     assert found == [], "use the checkers of tests/helpers/promises.py"
+
+
+@pytest.mark.slow
+def test_paths_begin_in_the_current_directory_and_must_be_tests() -> None:
+    words = (sys.executable, "-m", "runner", "test_runner.py::test_coverage_may_rise_but_not_fall", "../../docs")
+    done = subprocess.run(words, cwd=ROOT / "tests/style", capture_output=True, text=True, check=False)
+    assert "no file or directory in tests/: ../../docs;" in done.stderr

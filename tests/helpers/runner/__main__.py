@@ -52,8 +52,8 @@ def main(
     parts, record = soak.read_parts(ROOT), soak.read_record(ROOT)
     if not in_soak and (stale or only_list or seed is not None):
         raise click.UsageError("--stale, --list and --seed need --soak")
-    if not in_soak and (unknown := [name for name in names if not (ROOT / name).exists()]):
-        raise click.UsageError(f"the repository has no {', '.join(unknown)}; a part of the soak needs --soak")
+    if not in_soak:
+        names = _from_root(names)
     if stale + only_list + bool(names) > 1:
         raise click.UsageError("choose one of --stale, --list and the names of parts")
     if only_list and seed is not None:
@@ -78,6 +78,21 @@ def main(
             run.refuse_skips()
         run.say_totals()
     sys.exit(bool(run.with_result("failed")))
+
+
+def _from_root(names: tuple[str, ...]) -> tuple[str, ...]:
+    """Return each PATH or PATH::NAME relative to the repository. Raise UsageError, which names all wrong ones."""
+    found, wrong = list[str](), list[str]()
+    for name in names:
+        given, colons, test = name.partition("::")
+        path = (Path(given) if Path(given).exists() else ROOT / given).resolve()
+        if path.is_relative_to(ROOT.resolve() / "tests") and path.exists():
+            found.append(f"{path.relative_to(ROOT.resolve())}{colons}{test}")
+        else:
+            wrong.append(given)
+    if wrong:
+        raise click.UsageError(f"no file or directory in tests/: {', '.join(wrong)}; a part of the soak needs --soak")
+    return tuple(found)
 
 
 @contextlib.contextmanager
@@ -131,7 +146,7 @@ def _run_tests(run: Run, paths: tuple[str, ...]) -> None:
         without_nodes(run)
         return
     with _in_background(run, without_nodes):  # real nodes wait for a third of their time
-        run.tests("tests with real etcd, namespaces and nodes", WITH_NODES, plan.with_nodes, as_root=True)
+        run.tests("tests with real etcd, namespaces and nodes", WITH_NODES, paths or plan.with_nodes, as_root=True)
     run.check_promises()
     if not paths:
         run.check("behaviours", "a test of each of these must pass in this run", lambda: _behaviours_without_pass(run))
