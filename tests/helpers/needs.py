@@ -82,16 +82,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)  # before xdist reads its options
 def pytest_cmdline_main(config: pytest.Config) -> None:
-    """Choose the tests, unless the command line does that. Workers inherit the options."""
+    """Choose the tests, unless the command line does that. Each worker reads the command line anew."""
     # Debian leaves these out for ordinary users, and without root the set-up puts etcd into the environment.
     os.environ["PATH"] += f":/usr/sbin:/sbin:{ROOT}/.venv/bin"
     option, given = config.option, config.invocation_params
-    if option.markexpr or hasattr(config, "workerinput") or all("::" in word for word in config.args):
+    if option.markexpr or all("::" in word for word in config.args):
         return
     is_everything = any((given.dir / word).resolve() in {ROOT, ROOT / "tests"} for word in config.args)
     option.markexpr = QUICK if is_everything else "not soak"
     is_for_debugging = option.usepdb or option.capture == "no" or option.keyword
-    if is_everything and getattr(option, "numprocesses", 0) is None and not is_for_debugging:
+    may_start_workers = not hasattr(config, "workerinput") and getattr(option, "numprocesses", 0) is None
+    if is_everything and may_start_workers and not is_for_debugging:
         option.numprocesses, option.dist = min(len(os.sched_getaffinity(0)) + 1, MOST_WORKERS), "worksteal"
 
 
