@@ -15,6 +15,10 @@ pytestmark = pytest.mark.slow
 
 ROOT: Final = Path(__file__).parents[2]
 TABLE: Final = "tea ./has-tea tea\ncake ./has-cake cake\nshell sh dash\n"
+APT_GET: Final = """#!/bin/sh
+./policy dependency start; [ $? = 101 ] || touch has-started-a-service
+for word; do case $word in tea | cake | dash) touch "has-$word"; esac; done
+"""
 TESTS: Final = """
 from pytest import mark
 def test_quick(): pass
@@ -40,13 +44,13 @@ def project(tmp_path: Path) -> Path:
         "tests/test_all.py": TESTS,
         ".venv/bin/python": "#!/bin/sh\n",
         ".venv/bin/pip": "#!/bin/sh\n",
-        "bin/apt-get": '#!/bin/sh\nfor word; do case $word in tea | cake | dash) touch "has-$word"; esac; done\n',
+        "bin/apt-get": APT_GET,
         "bin/sudo": '#!/bin/sh\n[ "$1" = -n ] || exec "$@"\n',
         **{name: (ROOT / name).read_text() for name in ("scripts/setup", "tests/helpers/needs.py")},
     }
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(text)
+        (tmp_path / name).write_text(text.replace("/usr/sbin/policy-rc.d", f"{tmp_path}/policy"))
         (tmp_path / name).chmod(0o755)
     return tmp_path
 
@@ -71,8 +75,8 @@ def run_pytest(project: Path, *words: str) -> str:
     return run(project, sys.executable, "-m", "pytest", "-p", "needs", "-rs", *words)
 
 
-def test_plain_pytest_runs_only_the_quick_tests(project: Path) -> None:
-    assert " 1 passed, 4 deselected " in run_pytest(project)
+def test_workers_of_plain_pytest_run_only_the_quick_tests(project: Path) -> None:
+    assert " 1 passed in " in run_pytest(project, "-p", "xdist.plugin")
 
 
 def test_path_chooses_all_but_the_soak_and_only_their_needs(project: Path) -> None:
@@ -96,6 +100,7 @@ def test_set_up_lists_the_missing_packages_and_asks(project: Path, answer: bytes
         os.write(theirs, b"\nend\n")
         assert b"these Debian packages are missing: tea\r\n" in b"".join(iter(screen.readline, b"end\r\n"))
     assert [path.name for path in project.glob("has-*")] == installed
+    assert not (project / "policy").exists()
 
 
 def test_set_up_names_all_unknown_needs_and_installs_nothing(project: Path) -> None:
