@@ -60,3 +60,5 @@ if __name__ == "__main__":
         main()
     except (rattler.exceptions.GatewayError, rattler.exceptions.InstallerError) as problem:
         sys.exit(f"{problem}\ncheck the network, or name a mirror of conda-forge in QUORATE_CONDA_MIRROR")
+    sys.stdout.flush()
+    os._exit(0)  # a thread of rattler can crash an interpreter that shuts down (pyo3-async-runtimes, issue 40)

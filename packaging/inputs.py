@@ -49,7 +49,8 @@ def run(*words: str | Path) -> str:
     except FileNotFoundError:
         sys.exit(f"{words[0]} is missing; the package can only be built on Debian")
     if done.returncode:
-        sys.exit(f"{' '.join(map(str, words)):.200} has failed:\n{done.stdout[-2000:]}{done.stderr}")
+        command = " ".join(map(str, words))
+        sys.exit(f"{command:.200} has failed with status {done.returncode}:\n{done.stdout[-2000:]}{done.stderr}")
     return done.stdout
 
 

@@ -72,7 +72,7 @@ def run(project: Path, *words: str, terminal: int | None = None) -> str:
 
 
 def run_pytest(project: Path, *words: str) -> str:
-    return run(project, sys.executable, "-m", "pytest", "-p", "needs", "-rs", *words)
+    return run(project, sys.executable, "-m", "pytest", *words, "-p", "needs", "-rs")
 
 
 def test_workers_of_plain_pytest_run_only_the_quick_tests(project: Path) -> None:
