@@ -33,7 +33,7 @@ def test_certificate_is_valid_only_for_its_own_addresses_and_names() -> None:
 
 def test_certificate_with_further_bytes_is_refused() -> None:
     with pytest.raises(ValueError, match="not a valid certificate"):
-        read_certificate(signed_for() + b"more")
+        read_certificate(signed_for("node1") + b"more")
 
 
 @pytest.mark.filterwarnings("ignore::cryptography.utils.CryptographyDeprecationWarning")

@@ -182,7 +182,9 @@ def test_every_problem_of_a_wrong_file_is_reported_with_its_line(files: Files) -
         "line 3": "file_name_twice",
         "line 3: a": "input_unknown",
     }
-    assert set(problems("[" * 100_000).values()) == {"file_too_deep"}
+    assert set(problems("[" * 50 + "]" * 50).values()) == {"file_too_deep"}
+    # Newer versions of libyaml have a limit of their own, which they reach while they look ahead.
+    assert set(problems("[" * 100_000).values()) in ({"file_too_deep"}, {"file_not_yaml"})
     assert set(problems("groups: [" + "1," * 200_000 + "]").values()) == {"file_too_many_values"}
     long_name = "? " + "x" * 100_000 + "\n: [" + "1," * 1000 + "]"
     assert set(problems(long_name).values()) == {"file_too_many_values"}, "each value has the name in its path"
