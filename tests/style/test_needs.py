@@ -20,16 +20,16 @@ APT_GET: Final = """#!/bin/sh
 for word; do case $word in tea | cake | dash) touch "has-$word"; esac; done
 """
 TESTS: Final = """
-from pytest import mark
+from pytest import mark as is_marked
 def test_quick(): pass
-@mark.slow
+@is_marked.slow
 def test_slow(): pass
-@mark.needs("tea")
+@is_marked.needs("tea")
 def test_missing(): assert False
-@mark.needs("shell")
+@is_marked.needs("shell")
 def test_present(): pass
-@mark.soak
-@mark.needs("cake")
+@is_marked.soak
+@is_marked.needs("cake")
 def test_long(): pass
 """
 
