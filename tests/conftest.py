@@ -8,6 +8,7 @@ from __future__ import annotations
 import gc
 import os
 import random
+import subprocess
 import zlib
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -19,6 +20,8 @@ from pages.conformance_report import REPORT, Checklist, markers_of, report_of
 from runner.outcomes import WITH_REAL_NODES
 from xdist.scheduler import LoadFileScheduling  # type: ignore[import-untyped]
 
+from quorate.adapters.process import kernel
+from quorate.lab.privileges import can_use_namespaces
 from quorate.runtime.overriding import override
 
 settings.register_profile(
@@ -124,6 +127,13 @@ class KeepTogether(LoadFileScheduling):  # type: ignore[misc]
 def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> KeepTogether | None:
     """Give whole files to workers if `--dist loadfile` is set."""
     return KeepTogether(config, log) if config.getoption("dist") == "loadfile" else None
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Give each worker its own mounts. A new lab machine of another worker would copy them, and keep a disk in use."""
+    if hasattr(config, "workerinput") and can_use_namespaces():
+        kernel.unshare(kernel.CLONE_NEWNS)
+        subprocess.run(("mount", "--make-rslave", "/"), check=True)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
