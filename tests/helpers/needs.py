@@ -31,7 +31,6 @@ MOST_WORKERS: Final = 8
 
 ABILITIES: Final[Mapping[str, Callable[[], str]]] = {
     "root": lambda: why_no_namespaces() and f"needs root with all capabilities, but {why_no_namespaces()}",
-    "uid-0": lambda: "needs the user root" if os.geteuid() else "",
     "pid-namespaces": lambda: "" if can_isolate_programs() else "needs PID namespaces, which this machine forbids",
 }
 """What nobody can install. Each function returns the reason for a skip, or an empty text."""

@@ -21,7 +21,7 @@ def test_node_reports_the_version_that_its_next_start_will_use(tmp_path: Path) -
     assert installed_version(running) == "0.2"
 
 
-@pytest.mark.needs("uid-0")
+@pytest.mark.root
 def test_upgrade_refuses_a_release_that_other_users_can_have_put_beside_the_running_one(tmp_path: Path) -> None:
     python = tmp_path / "0.2/bin" / Path(sys.executable).name
     python.parent.mkdir(parents=True)
