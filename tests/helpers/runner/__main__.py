@@ -220,7 +220,7 @@ def _settings(part: soak.Part, seed: int) -> tuple[tuple[str, ...], dict[str, st
 
 
 def _measure_coverage(run: Run, plan: Plan) -> None:
-    """Measure the coverage of the tests without nodes, which has floors. Then add all processes of the other tests."""
+    """Measure the coverage of the tests without nodes. Then add all processes of the other tests, for the floors."""
     COVERAGE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="quorate-coverage-") as folder:
         data = Path(folder)
@@ -236,7 +236,7 @@ def _measure_coverage(run: Run, plan: Plan) -> None:
     for package, figure in together.items():
         run.say(f"   {package:<14} {floors.get(package, 0):5.1f} % {alone[package]:18.1f} % {figure:9.1f} %")
     advice = f"the files in {COVERAGE.relative_to(ROOT)} list the lines that no test has reached"
-    run.check("coverage", advice, lambda: "\n".join(branch_coverage.problems(alone, floors)))
+    run.check("coverage", advice, lambda: "\n".join(branch_coverage.problems(together, floors)))
 
 
 def _commit() -> str:
