@@ -73,7 +73,7 @@ def test_plain_pytest_passes_for_a_user_in_a_container(clone: Path) -> None:
     """These are the first commands of CONTRIBUTING.md. A quick test that hides a need fails here."""
     commands = "\n".join(re.findall(r"(?m)^    (.*)", (ROOT / "CONTRIBUTING.md").read_text())[:3])
     own_variables = ("PYTEST_XDIST_WORKER", SEED_VARIABLE, FINDINGS)
-    on_debian = ("env", *(f"--unset={name}" for name in own_variables), clone / "scripts/on-debian", "bookworm")
+    on_debian = ("env", *(f"--unset={name}" for name in own_variables), f"{clone}/scripts/on-debian", "bookworm")
     output_of(*on_debian, "packaging/from-debian", "python3-venv")
     output = output_of(*on_debian, "scripts/restricted", "container-user", "bash", "-ec", commands)
     assert re.fullmatch(r"=+ \d+ passed in .*", output.splitlines()[-1]), output
