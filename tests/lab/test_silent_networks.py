@@ -125,8 +125,9 @@ def left_s(cluster: Cluster) -> list[float]:
     return [cluster.lease(node).lease_until_s - boot_time_s() for node in NODES]
 
 
-@variant
-@pytest.mark.parametrize(("lease_s", "still_s"), [(7, 3), pytest.param(35, 30, marks=pytest.mark.soak)])
+@pytest.mark.parametrize(
+    ("lease_s", "still_s"), [pytest.param(7, 3, marks=variant), pytest.param(35, 30, marks=pytest.mark.soak)]
+)
 @pytest.mark.timeout(300)
 def test_node_that_stands_still_within_a_longer_lease_keeps_its_group(
     cluster: Cluster, lease_s: int, still_s: int
