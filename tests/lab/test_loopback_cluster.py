@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import os
 import signal
-import subprocess
+import socket
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -19,6 +19,7 @@ from real_nodes.made_labs import A_PROGRAM, node_states, quorate, quorate_output
 from real_nodes.real_processes import priority_of
 from real_nodes.under_watch import until
 
+from quorate.adapters.kernel.interfaces import links_and_addresses
 from quorate.adapters.process.proc import stat_fields
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
@@ -33,9 +34,9 @@ HELPER = "/bin/sleep 86398.25"
 
 
 def addresses() -> str:
-    return subprocess.run(
-        ["ip", "-o", "address", "show", "dev", "lo"], capture_output=True, text=True, check=True
-    ).stdout
+    found = links_and_addresses()
+    assert found is not None
+    return " ".join(one.address for one in found[1] if one.interface_index == socket.if_nametoindex("lo"))
 
 
 @pytest.fixture(scope="module")
