@@ -83,7 +83,7 @@ HABITS: Final[dict[str, Habits | Without]] = {
         "^ganesha.nfsd|^/usr/bin/ganesha.nfsd",
         "ss -Hltnp sport 2049 | grep ganesha",
         "kill -HUP $(pidof ganesha.nfsd)",
-        "systemctl unmask nfs-ganesha; timeout 20 systemctl restart nfs-ganesha",
+        "timeout 20 systemctl restart nfs-ganesha",
     ),
     "postgresql": Habits(
         works="psql -h 127.0.0.1 -U postgres -c 'CREATE TEMPORARY TABLE written ()'",
@@ -107,7 +107,7 @@ HABITS: Final[dict[str, Habits | Without]] = {
         "smbclient -N //127.0.0.1/files -c ls",
         "kill -HUP $(pgrep -ox smbd)",
         # The second server joins the port, so the share must fail, and name it.
-        "systemctl unmask smbd; systemctl restart smbd; until quorate status | grep smbd.service; do sleep 1; done; "
+        "systemctl restart smbd; until quorate status | grep smbd.service; do sleep 1; done; "
         "systemctl stop smbd; quorate group start g",
     ),
     "scheduled_job": Without("no daemon; a run by hand is not a run of the job"),

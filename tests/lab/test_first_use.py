@@ -50,7 +50,7 @@ def start_ssh_servers(lab: Lab) -> None:
     shell(lab, 1, f"ssh-keygen -q -t ed25519 -N '' -f {KEY}")
     for node in (2, 3):
         write(lab, node, "/etc/ssh/sshd_config.d/lab.conf", f"AuthorizedKeysFile {ALLOWED}\n")
-        shell(lab, node, "systemctl unmask ssh; systemctl start ssh")
+        shell(lab, node, "systemctl start ssh")
 
 
 def create(lab: Lab, answer: str = "yes", hosts: str = "root@node1 root@node2 root@node3") -> tuple[int, str]:
@@ -96,7 +96,7 @@ def test_line_that_token_create_prints_makes_a_node(lab: Lab) -> None:
 
 def test_nginx_and_postgresql_are_highly_available_with_one_command_each(lab: Lab) -> None:
     for node in range(1, 5):
-        shell(lab, node, "systemctl unmask nginx; mkdir -p /var/log/nginx")
+        shell(lab, node, "mkdir -p /var/log/nginx")
     print(
         quorate_output(lab, 1, "add", "web", "--unit", "nginx", "--address", "10.77.9.100/24", "--preferred", "node2")
     )

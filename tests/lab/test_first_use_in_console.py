@@ -70,7 +70,7 @@ def give_settings(page: Page, text: str) -> None:
 
 
 def test_mistake_in_a_file_of_nginx_is_found_from_the_red_box(lab: Lab, page: Page) -> None:
-    on_every_node(lab, f"systemctl unmask nginx; mkdir -p /var/log/nginx; echo 'lisen 80;' >{WRONG_FILE}")
+    on_every_node(lab, f"mkdir -p /var/log/nginx; echo 'lisen 80;' >{WRONG_FILE}")
     make_service(page, "systemd unit", name="web", type="nginx", address="10.77.9.100/24")
     box = page.locator(".notice.bad")
     expect(box.locator("h2")).to_contain_text(f'unknown directive "lisen" in {WRONG_FILE}')

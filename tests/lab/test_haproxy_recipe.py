@@ -57,7 +57,7 @@ def lab() -> Iterator[Lab]:
         until("all nodes vote", lambda: len(voters_up(made)) == 3, LIMIT_S)
         for node in NODES:  # as after the installation: the unit is enabled, and runs
             output(made, node, f"printf '{FRONT_END.format(node)}' >>{FILE}; cp {FILE} {FILE}.good")
-            output(made, node, "systemctl unmask haproxy; systemctl enable haproxy; systemctl restart haproxy")
+            output(made, node, "systemctl enable haproxy; systemctl restart haproxy")
         gateway = CLIENT_NETWORK.address(made.machine("client").host)
         recipe = PAGE.partition("Then run on any node:\n\n")[2].partition("\n\n")[0]
         for line in recipe.replace("192.0.2.10", ADDRESS).replace("192.0.2.1", gateway).splitlines():

@@ -161,7 +161,6 @@ install -d -o postgres {REPOSITORY}
 mkdir -p {SHARED_POINT}/$HOSTNAME /var/log/quorate
 echo "{SHARED_POINT}/$HOSTNAME /var/log/quorate none bind" >/etc/fstab
 mount /var/log/quorate
-systemctl unmask haproxy
 systemctl daemon-reload
 """
 """The logs are in the shared folder, so that the report of a failure has the last lines before each power loss."""

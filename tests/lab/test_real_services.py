@@ -122,7 +122,7 @@ def test_postgresql_of_debian_is_refused_as_umbrella_and_moves_as_its_real_unit(
         shell(
             lab,
             node,
-            f"{fresh}; systemctl unmask postgresql; systemctl daemon-reload; systemctl start postgresql",
+            f"{fresh}; systemctl daemon-reload; systemctl start postgresql",
         )
     assert where(lab, "pg_isready") == [1, 2, 3]
     with group(lab, f"db --type systemd:postgresql@{version}-main"):

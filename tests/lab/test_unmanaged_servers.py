@@ -174,7 +174,7 @@ def test_postgresql_serves_elsewhere_if_the_unit_of_debian_has_its_port(lab: Lab
         3,
         f"{fresh} -o ssl=off -- --no-sync; sed -i /::1/d /etc/hosts;",
     )
-    shell(lab, 3, "systemctl unmask postgresql; systemctl daemon-reload")
+    shell(lab, 3, "systemctl daemon-reload")
     cluster(lab, "group stop db --wait")
     try:
         assert shell(lab, 3, f"systemctl start postgresql@{version}-main || tail /var/log/postgresql/*") == ""

@@ -99,6 +99,10 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
     """Make the files of a system those of a new machine. `with_quorate` installs this release from its source."""
     for path in (*root.glob("etc/systemd/system/*.wants"), *root.glob("etc/systemd/system/*.requires")):
         shutil.rmtree(path)
+    # The set-up masks only the services that it has installed itself. A lab must not depend on who installed them.
+    for entry in root.glob("etc/systemd/system/*"):
+        if entry.is_symlink() and entry.readlink() == Path(os.devnull):
+            entry.unlink()
     for service in root.glob("etc/rc?.d/S*"):
         service.unlink()
     (root / "usr/sbin/policy-rc.d").unlink(missing_ok=True)  # container images forbid the start of services with it

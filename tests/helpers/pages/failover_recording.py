@@ -55,7 +55,7 @@ def main(target: Path) -> None:
             at_s += READING_S
 
         for node in (1, 2, 3):
-            execute(lab, node, "systemctl unmask nginx; mkdir -p /var/log/nginx")
+            execute(lab, node, "mkdir -p /var/log/nginx")
         run("add web --unit nginx --address 10.77.9.100/24 --preferred node2")
         show("# node2 loses power\n\n")
         began_s = lab.power_off(2)

@@ -1,6 +1,5 @@
 # shellcheck shell=bash
 # Install the settings of the services on a machine. Each service answers with the name of its machine.
-systemctl unmask nginx
 cat >/etc/nginx/nginx.conf <<END
 user www-data;
 pid /run/nginx.pid;
