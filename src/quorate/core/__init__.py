@@ -1,1 +1,1 @@
-"""Make the decisions of the cluster, in pure functions: without I/O, without a clock and without random numbers."""
+"""The cluster's decision logic, as pure functions: no I/O, no clock and no random numbers."""

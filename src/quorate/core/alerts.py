@@ -1,7 +1,7 @@
-"""Decide which problems and incidents become alerts, and which receivers must be told next.
+"""Decide which problems and incidents become alerts, and which notifications are due.
 
-The coordinator records an alert before anybody is told, and afterwards records who was told. If the coordinator is lost
-between the message and the record, its successor sends the same alert again, with the same id.
+The coordinator records an alert before it notifies anyone, and records each delivery afterwards. Delivery is at least
+once: if the coordinator fails in between, its successor resends the alert with the same id.
 """
 
 from __future__ import annotations
@@ -18,24 +18,24 @@ from quorate.model.incident import Incident
 from quorate.model.problems import Problem, Severity
 
 HOLD_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}
-"""For how many seconds a problem must last before it becomes an alert. Most warnings end by themselves."""
+"""Seconds that a problem must last before it becomes an alert. Most warnings clear by themselves."""
 START_HOLD_S: Final = 30.0
-"""The same for a group that is not online yet, so that an ordinary start or move wakes nobody."""
+"""The hold time for a group that is not online yet, so that an ordinary start or move raises no alert."""
 GONE_S: Final = 10.0
-"""For how many seconds a problem must be gone before its alert ends."""
+"""Seconds that a problem must be absent before its alert is resolved."""
 OLDEST_INCIDENT_S: Final = 3600.0
-"""Older incidents do not become alerts (seconds)."""
+"""Maximum age of an incident that still becomes an alert, in seconds."""
 FIRST_RETRY_S: Final = 10.0
 LONGEST_RETRY_S: Final = 600.0
-"""The longest pause before a message is sent again, in seconds. Each pause is twice as long as the one before."""
+"""Maximum delay before a notification is retried, in seconds. The delay doubles with each attempt."""
 MOST_TRIES: Final = 150
-"""The number of attempts for one message, which take about a day."""
+"""Maximum attempts for one notification. Together they take about a day."""
 ALERTS_KEPT: Final = 100
 NODE_DOWN: Final = "node_not_up"
 AFTER_NODE_LOSS: Final = frozenset({"store_no_further_loss", "no_failover_target"})
 """The warnings that the loss of a node can cause. The alert about the node includes them."""
 TOGETHER_S: Final = 10.0
-"""A problem that is so much older than the loss of a node has another cause (seconds)."""
+"""A problem that began more than this many seconds before a node was lost has another cause."""
 
 Phase = Literal["began", "ended"]
 Condition = tuple[str, str]
@@ -43,28 +43,28 @@ Condition = tuple[str, str]
 
 
 class AlertWatch(MutableState):
-    """Remembers how long problems have lasted, and for how long those of open alerts have been gone."""
+    """Tracks how long each problem has lasted, and how long the problem of each open alert has been absent."""
 
     _since: dict[Condition, float] = {}
     _gone: dict[str, float] = {}
     waits: bool = False
-    """True if a problem may soon become an alert, or an alert may soon end."""
+    """True if a problem may soon become an alert, or an alert may soon be resolved."""
 
     def update(
         self, view: ClusterView, problems: Iterable[Problem], now_s: float, make_id: Callable[[], str]
     ) -> list[Alert]:
-        """Return the alerts that must be recorded now, because they have begun or ended."""
+        """Return the alerts that must be recorded now, because they are new or resolved."""
         open_alerts = {
             (known.record.kind, known.record.subject): known.record
             for known in view.alerts.values()
             if known.record.lasts and not known.record.ended_s
         }
         present = {(one.code, one.where): one for one in problems}
-        # If the clock was set back, the times begin again.
+        # If the clock was set back, the hold times restart.
         self._since = {condition: min(self._since.get(condition, now_s), now_s) for condition in present}
         new = {condition: problem for condition, problem in present.items() if condition not in open_alerts}
         incidents = list(_new_incidents(view, now_s))
-        losses = _node_losses(view, incidents)  # a failure that moved groups is told at once
+        losses = _node_losses(view, incidents)  # a failure that moved groups has no hold time
         made = [
             alert_of(problem, make_id(), self._since[condition])
             for condition, problem in new.items()
@@ -94,9 +94,9 @@ class AlertWatch(MutableState):
 
 
 def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[Condition, Alert]:
-    """Return the alerts about incidents in which nodes were lost, by the problem that each of these nodes has now.
+    """Return the alerts about node-loss incidents, keyed by the node-down condition of each lost node.
 
-    An incident that is an error, or a drill, keeps its own message.
+    An incident with error severity, or one caused by a drill, is left out and keeps its own notification.
     """
     found = dict[Condition, Alert]()
     for alert in incidents:
@@ -128,7 +128,7 @@ def _severity(problem: Problem) -> AlertSeverity:
 
 
 def _new_incidents(view: ClusterView, now_s: float) -> Iterator[Alert]:
-    """Yield an alert for each new incident. Its id follows from the incident, so there is only one."""
+    """Yield an alert for each new incident. The id is derived from the incident, so there are no duplicates."""
     first_s = min((known.record.since_s for known in view.alert_receivers.values()), default=now_s)
     for own, known in view.incidents.items():
         if id_of_incident(own) not in view.alerts and known.record.began_s >= max(first_s, now_s - OLDEST_INCIDENT_S):
@@ -136,7 +136,7 @@ def _new_incidents(view: ClusterView, now_s: float) -> Iterator[Alert]:
 
 
 def _belongs_to_drill(view: ClusterView, incident: Incident) -> bool:
-    """Return True if somebody has caused the failure on purpose."""
+    """Return True if a drill caused the incident."""
     drills = (known.record for known in view.drills.values() if known.record.node in incident.nodes)
     return any(
         drill.began_s and drill.began_s - CLOCK_DIFFERENCE_S <= incident.began_s <= (drill.ended_s or incident.began_s)
@@ -163,18 +163,24 @@ def _incident_alert(incident: Incident, *, is_drill: bool) -> Alert:
 
 
 def wants(receiver: AlertReceiver, alert: Alert) -> bool:
-    """Return True if the receiver has chosen such alerts."""
+    """Return True if the receiver is subscribed to this alert."""
     return passes_filters(receiver, alert.kind, alert.severity) and alert.began_s >= receiver.since_s
 
 
 def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) -> bool:
-    """Return True if the receiver gets this kind and severity. A monitor would count an alert as a heartbeat."""
+    """Return True if the receiver accepts this kind and severity.
+
+    A heartbeat monitor gets no alerts, because it would count them as heartbeats.
+    """
     is_severe = severity == "error" or receiver.severity == "warning"
     return is_severe and (not receiver.kinds or kind in receiver.kinds) and not receiver.alive_every_s
 
 
 def including(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
-    """Yield the alerts whose messages tell of this one. A problem that outlasts its cause needs its own message."""
+    """Yield the alerts whose notifications already cover `alert`.
+
+    A problem that outlasts its cause is not covered, and needs its own notification.
+    """
     for other in (known.record for known in view.alerts.values()):
         is_older = alert.lasts and 0 < alert.ended_s < other.began_s
         outlasts = other.ended_s and (alert.ended_s or now_s) >= other.ended_s + HOLD_S["warning"]
@@ -183,9 +189,9 @@ def including(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
 
 
 def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, AlertReceiver, Phase]]:
-    """Yield each message that must be sent now, the oldest alert first.
+    """Yield each notification that must be sent now, oldest alert first.
 
-    If an alert has ended before its receiver could be told of it, one message about its end is enough.
+    If an alert is resolved before its receiver was notified, only the resolution is sent.
     """
     for alert in sorted((known.record for known in view.alerts.values()), key=lambda one: one.began_s):
         for name, known in view.alert_receivers.items():
@@ -200,14 +206,14 @@ def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, Alert
 
 
 def is_due(told: Delivery, phase: Phase, now_s: float) -> bool:
-    """Return True if a message is not delivered yet, and the pause after its last attempt is over."""
+    """Return True if a notification is undelivered, has attempts left, and its retry delay has passed."""
     is_told = told.ended if phase == "ended" else told.began
     pause_s = min(FIRST_RETRY_S * 2 ** max(told.tries - 1, 0), LONGEST_RETRY_S) if told.tries else 0.0
     return not is_told and told.tries < MOST_TRIES and abs(now_s - told.tried_s) >= pause_s  # a clock can go back
 
 
 def with_result(alert: Alert, receiver: str, phase: Phase, now_s: float, problem: str) -> Alert:
-    """Return the alert with the result of a message. `problem` is empty if the message was sent."""
+    """Return the alert with the result of a delivery attempt. `problem` is empty on success."""
     name = receiver.casefold()
     told = alert.deliveries.get(name, Delivery())
     if problem:
@@ -218,6 +224,6 @@ def with_result(alert: Alert, receiver: str, phase: Phase, now_s: float, problem
 
 
 def surplus_alerts(view: ClusterView) -> list[str]:
-    """Return the ids of the oldest ended alerts that must be deleted to make room for a new one."""
+    """Return the ids of the oldest resolved alerts that must be deleted to make room for a new one."""
     ended = sorted((known.record.began_s, own) for own, known in view.alerts.items() if known.record.ended_s)
     return [own for _, own in ended[: max(0, len(view.alerts) + 1 - ALERTS_KEPT)]]

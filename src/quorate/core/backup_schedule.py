@@ -1,7 +1,7 @@
-"""Decide when the next scheduled backup is due, and describe the state of scheduled backups (decision 0074).
+"""Decide when the next scheduled backup is due, and report problems with scheduled backups (decision 0074).
 
-The state of the backups lies in the database, so a new coordinator continues where the former one stopped. After a
-failure the backup is tried again sooner than the interval says, but not before `RETRY_S` seconds have passed.
+The backup status is in the store, so a new coordinator continues where the previous one stopped. A failed backup is
+retried after `RETRY_S` seconds, or after the interval if that is shorter.
 """
 
 from __future__ import annotations
@@ -14,12 +14,11 @@ from quorate.model.problems import Problem, error, warning
 
 RETRY_S: Final = 300.0
 CLOCK_TOLERANCE_S: Final = 60.0
-"""If the last backup is recorded more than this many seconds in the future, its time is wrong and delays no new
-backup."""
+"""A last backup recorded more than this many seconds in the future has a wrong time, and delays no new one."""
 
 
 def is_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> bool:
-    """Return True if the next scheduled backup should be made now."""
+    """Return True if the next scheduled backup is due."""
     if not cluster.backup_interval_min:
         return False
     interval_s = cluster.backup_interval_min * 60.0
@@ -35,7 +34,7 @@ def schedule_problems(cluster: ClusterSpec) -> list[Problem]:
 
 
 def backup_status_problems(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> list[Problem]:
-    """Return the problems that people should see if scheduled backups fail or are late."""
+    """Return the problems to show if scheduled backups fail or are overdue."""
     if not cluster.backup_interval_min:
         return []
     if status.failures:

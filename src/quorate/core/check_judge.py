@@ -1,6 +1,6 @@
-"""Turn the tries of one check on one node into a result, and decide when the cluster must learn of it (decision 0252).
+"""Turn the attempts of one check on one node into a result, and decide when to publish it (decision 0252).
 
-A node writes its result only if the state has changed, or if a group of another node waits for a new try.
+A node writes its result only if the state has changed, or if a group on another node waits for a new attempt.
 """
 
 from __future__ import annotations
@@ -12,27 +12,27 @@ from quorate.model.checks import CheckReport, CheckSpec, CheckState
 
 
 class CheckJudge:
-    """Judges one check, for one incarnation of a node and one version of the settings."""
+    """Evaluates one check, for one incarnation of a node and one version of the check's settings."""
 
     def __init__(self, view: ClusterView, spec: CheckSpec, node: int, incarnation: str) -> None:
         self._view, self._spec, self._node, self._incarnation = view, spec, node, incarnation
         known = check_report(view, spec.name, node)
-        self._result = known.record if known is not None else None  # only the service may have restarted
+        self._result = known.record if known is not None else None  # in case only the daemon has restarted
         self._failures = 0
         self._good_since_s: float | None = None
         self._began_at_revision = 0
 
     def is_asked(self) -> bool:
-        """Return True if a try is due at once, because the check has failed on another node since the last try."""
+        """Return True if an attempt is due now, because the check has failed on another node since the last one."""
         passes = self._result is not None and self._result.state == "passed"
         return passes and self._newest_failure() > self._began_at_revision
 
     def begin_try(self) -> None:
-        """Note what this node has seen before it tries the check."""
+        """Record the store revision that this node has seen before it runs the check."""
         self._began_at_revision = self._view.position.revision
 
     def end_try(self, problem: str, now_s: float, wall_s: float) -> None:
-        """Count the result of the try. `problem` is empty after a success."""
+        """Record the result of the attempt. `problem` is empty on success."""
         self._failures = self._failures + 1 if problem else 0
         self._good_since_s = None if problem else now_s if self._good_since_s is None else self._good_since_s
         last, state = self._result, self._state(now_s)
@@ -56,7 +56,7 @@ class CheckJudge:
         return "passed" if has_passed else "recovering"
 
     def news(self) -> CheckReport | None:
-        """Return the result if it must be written into the database now; otherwise None."""
+        """Return the result if it must be written to the store now; otherwise None."""
         own, known = self._result, check_report(self._view, self._spec.name, self._node)
         if own is None or known is None or known.record.state != own.state:
             return own

@@ -1,6 +1,6 @@
-"""Say what the results of checks and the labels of nodes mean for a group (decision 0252).
+"""Evaluate node checks and node labels for the placement of a group (decision 0252).
 
-A label is a hard rule. A check only sorts the nodes, so it can never leave a group without a node.
+A label is a hard constraint. A check only ranks the nodes, so it can never leave a group without a node.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reas
 
 
 def check_report(view: ClusterView, check: str, node: int) -> Known[CheckReport] | None:
-    """Return the result of a node that is up; None if it has none for its incarnation and the present settings."""
+    """Return the check result of a node that is up; None without one for its current incarnation and settings."""
     spec, member = view.checks.get(check.casefold()), view.authority.members.get(node)
     known = view.check_reports.get(check.casefold(), {}).get(node)
     if spec is None or member is None or known is None or known.revision < spec.revision:
@@ -53,7 +53,7 @@ def _obstacles(view: ClusterView, group: GroupSpec, node: int) -> list[Reason]:
 
 
 def gains(view: ClusterView, group: GroupSpec, node: int, other: int, *, recovering: bool = False) -> list[Reason]:
-    """Return the failed checks of `node` that `other` passes; none if `other` is worse in any check.
+    """Return the failed checks of `node` that `other` passes; empty if `other` is worse in any check.
 
     With `recovering`, a check of `node` counts as failed until it has passed again.
     """
@@ -64,7 +64,7 @@ def gains(view: ClusterView, group: GroupSpec, node: int, other: int, *, recover
 
 
 def is_confirmed(view: ClusterView, gain: Reason, other: int) -> bool:
-    """Return True if a try of the check has succeeded on `other` after that node saw the failure."""
+    """Return True if the check has succeeded on `other` after that node saw the failure."""
     failed, passed = (check_report(view, gain.subject, node) for node in (gain.node, other))
     return failed is not None and passed is not None and passed.record.tried_at_revision >= failed.revision
 

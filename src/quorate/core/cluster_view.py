@@ -1,8 +1,8 @@
-"""Keep a replica of the whole cluster database in the memory of a service, with the help of a watch (design §5).
+"""Cache the whole cluster database in the daemon's memory, kept current by a watch (design §5).
 
-The replica has one table for each class of objects. `apply` decodes only the records that changed, and collects the
-groups about which the coordinator may have to decide again. The records that decide about authority are in
-`authority.authority_view`, which is a part of the replica.
+The cache has one table for each kind of object. `apply` decodes only the records that changed, and collects the groups
+that the coordinator may have to re-evaluate. The records that determine authority are in `authority.authority_view`,
+which is part of the cache.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ _NO_CLUSTER = ClusterSpec(name="", id="")
 
 
 class _Record(LocalValue):
-    """A record of the database that is not decoded yet. The value None means that it was deleted."""
+    """A record from the store that is not decoded yet. A value of None means that it was deleted."""
 
     key: str
     value: bytes | None
@@ -126,7 +126,7 @@ _TOUCH_ALL: Final = frozenset(
 
 
 class ClusterView:
-    """Holds everything that a node knows of the cluster at one position of the database."""
+    """The cache: everything that a node knows about the cluster at one position of the store."""
 
     def __init__(self) -> None:
         self.authority = AuthorityView(frozenset())
@@ -147,7 +147,7 @@ class ClusterView:
         self.registered_types: dict[str, Known[RegisteredType]] = {}
         self.incidents: dict[str, Known[Incident]] = {}
         self.planned_moves: dict[int, Known[PlannedMoves]] = {}
-        """What became of the moves that people asked for, by the revision of their request."""
+        """The outcomes of requested moves, by the revision of the request."""
         self.drills: dict[str, Known[Drill]] = {}
         self.users: dict[str, Known[UserCertificate]] = {}
         """The certificates of users, by the hash of the public key."""
@@ -160,22 +160,23 @@ class ClusterView:
         self.checks: dict[str, Known[CheckSpec]] = {}
         """The checks, by name in lower case."""
         self.check_reports: dict[str, dict[int, Known[CheckReport]]] = {}
-        """What each node has last reported about a check, by check and node. `core.checks` says what is still valid."""
+        """Each node's last result of a check, by check and node. `core.checks` decides which are still valid."""
         self.fence_devices: dict[str, Known[FenceDevice]] = {}
         self.fence_histories: dict[int, Known[FenceHistory]] = {}
         self.fault_domains: Known[FaultDomainTree] | None = None
         self.node_intents: dict[int, Known[NodeIntent]] = {}
         self.groups: dict[str, Known[GroupSpec]] = {}
-        """All groups, and the copies that have an assignment. So are `intents`, `resources` and `resources_of`."""
+        """All groups, and the clone instances that have an assignment. Likewise `intents`, `resources`,
+        `resources_of`."""
         self.stored_groups: dict[str, Known[GroupSpec]] = {}
         self.stored_resources: dict[str, Known[ResourceSpec]] = {}
-        """The groups and resources that people have configured, without their copies."""
+        """The groups and resources as configured, without clone instances."""
         self.copies: dict[str, dict[int, str]] = {}
-        """The ids of the copies of each stored group that have an assignment, by node."""
+        """For each cloned group: the ids of its instances that have an assignment, by node."""
         self.copied: dict[str, GroupSpec] = {}
-        """The groups with copies, by name in lower case."""
+        """The cloned groups, by lowercase name."""
         self.needing: dict[str, GroupSpec] = {}
-        """The stored groups that need copies of other groups."""
+        """The stored groups that need an instance of a cloned group on their node."""
         self.sets: dict[str, Known[GroupSetSpec]] = {}
         self.intents: dict[str, Known[GroupIntent]] = {}
         self.resources: dict[str, Known[ResourceSpec]] = {}
@@ -187,13 +188,13 @@ class ClusterView:
         self.last_specified: Known[bytes] | None = None
         self.facts: dict[tuple[int, str], Known[GroupFact]] = {}
         self._facts_of: dict[str, dict[int, Known[GroupFact]]] = {}
-        """The same reports by group, because a cluster has many nodes, and few of them have a report about a group."""
+        """The same statuses indexed by group, because few of a cluster's many nodes report on any one group."""
         self.occupancy = Occupancy()
         self.backup: Known[BackupStatus] | None = None
         self.checkpoints: dict[tuple[str, str], Known[CheckpointState]] = {}
         """The states of checkpoints, by resource and checkpoint."""
         self.replication: dict[str, Known[ReplicationRecord]] = {}
-        """What is certain about the copies of each replicated resource."""
+        """The replication record of each replicated resource: what is certain about its replicas."""
         self.replicas: dict[str, dict[int, Known[ReplicaFact]]] = {}
         """What each node reports about its replica, by resource and node."""
         self.quorum: Known[QuorumSpec] | None = None
@@ -208,12 +209,9 @@ class ClusterView:
         """What each node reports about its keys, by node; `QUORUM_VOTER` stands for a witness host."""
         self.witnesses: dict[str, Known[EnrolledWitness]] = {}
         self.unadmitted_members: frozenset[int] = frozenset()
-        """Nodes that are not admitted, but whose members of the database work. The owner of this view sets them."""
+        """Nodes that are not admitted, but whose etcd members work. The owner of this view sets them."""
         self.blocked_pairs: frozenset[tuple[int, int]] = frozenset()
-        """Pairs (hearer, sender) in which the hearer has not heard the sender for a long time.
-
-        The owner of this view sets them.
-        """
+        """Pairs (receiver, sender) whose heartbeats have long been missing. The owner of this view sets them."""
         self.suspended_nodes: frozenset[int] = frozenset()
         self.suspended_groups: frozenset[str] = frozenset()
         """The nodes without a lease that keep their incarnation, and their frozen groups. No record says so, and no
@@ -221,42 +219,39 @@ class ClusterView:
         self.lapsed_nodes: frozenset[int] = frozenset()
         """The suspended nodes, and the other nodes that have no lease although their records say up."""
         self.silent_nodes: frozenset[int] = frozenset()
-        """The other nodes that are recorded as up, and are not heard in this incarnation. No proof depends on them."""
+        """The other nodes that are recorded as up, but whose heartbeats are missing. No proof depends on them."""
         self.stalled_services: tuple[int, ...] = ()
-        """The other nodes whose heartbeats say that their service has made no progress for a long time."""
+        """The other nodes whose heartbeats say that their daemon has made no progress for a long time."""
         self.ending_nodes: frozenset[int] = frozenset()
-        """The nodes that have lost their lease, and do not finish ending their resources."""
+        """The nodes that have lost their lease, and do not finish stopping their resources."""
         self.damaged: dict[str, str] = {}
         self.readers: dict[str, str] = {}
         """For each group whose clients read from replicas: the name of the group with the replicas, in lower case."""
         self.touched: set[str] = set()
-        """Groups about which the coordinator may have to decide again, because something changed.
-
-        The coordinator clears the set.
-        """
+        """The dirty set: groups that the coordinator must re-evaluate because something changed. It clears the set."""
         self.touched_all = True
         self._revisions: dict[str, int] = {}
         self._complete_revision = 0
-        """Stands for the revisions of all deleted keys: a change up to this revision is a repetition."""
+        """Stands in for the revisions of all deleted keys: a change up to this revision is a duplicate."""
 
     @property
     def paths(self) -> Mapping[int, Known[PathsFact]]:
-        """For each node: which peers the node hears over which network, as the node last wrote into the database."""
+        """For each node: which peers it hears on which network, as it last wrote to the store."""
         return self.authority.paths
 
     @property
     def position(self) -> Position:
-        """The position of the database up to which this view is complete."""
+        """The store position up to which this view is complete."""
         return self.authority.position
 
     def reports_about(self, group: str) -> Iterator[tuple[int, GroupFact]]:
-        """Yield the report of each node about a group, by the number of the node."""
+        """Yield each node's status of a group, ordered by node number."""
         for node, known in sorted(self._facts_of.get(group, {}).items()):
             if node in self.nodes:
                 yield node, known.record
 
     def reset(self, position: Position, items: Iterable[KeyValue]) -> None:
-        """Replace the content of this view by the result of a full read of the database."""
+        """Replace the contents of this view with the result of a full read of the store."""
         kept = list(items)
         for table in vars(self).values():
             if isinstance(table, dict):
@@ -271,7 +266,7 @@ class ClusterView:
             self._adopt(item.key, item.value, item.mod_revision)
 
     def apply(self, position: Position, changes: Iterable[Change]) -> None:
-        """Adopt the changes that a watch of the database delivered."""
+        """Apply watch events from the store."""
         kept = list(changes)
         self.authority.apply(position, kept)
         for change in kept:
@@ -282,14 +277,14 @@ class ClusterView:
                 self._complete_revision = max(self._complete_revision, change.mod_revision - 1)
 
     def copy_with_writes(self, writes: Iterable[tuple[str, bytes | None]]) -> ClusterView:
-        """Return a copy of this view in which `writes` are executed, to find out what would happen.
+        """Return a copy of this view with `writes` applied, for what-if calculations.
 
-        The value None deletes a key. This view itself does not change.
+        A value of None deletes the key. This view does not change.
         """
         made = ClusterView()
         for name, content in vars(self).items():
             if isinstance(content, dict):
-                content = content.copy()  # tables inside this table are never changed, only replaced
+                content = content.copy()  # nested tables are copy-on-write
             elif isinstance(content, set):
                 content = set(content)
             setattr(made, name, content)
@@ -299,7 +294,7 @@ class ClusterView:
         return made
 
     def execute(self, writes: Iterable[tuple[str, bytes | None]]) -> None:
-        """Execute further writes in a view that `copy_with_writes` has returned."""
+        """Apply further writes to a view that `copy_with_writes` has returned."""
         for key, value in writes:
             revision = max(self.position.revision, self._revisions.get(key, 0)) + 1
             self.authority.note(key, value, revision)
@@ -410,7 +405,7 @@ class ClusterView:
     def _store_node(self, node: int, record: _Record) -> None:
         record.put(self.nodes, node, NodeSpec)
         self._count_votes()
-        for copies in self.copies.values():  # they have the name of their node
+        for copies in self.copies.values():  # an instance's name contains the name of its node
             if (copy := copies.get(node)) is not None:
                 self._make_copy(copy)
 
@@ -444,9 +439,9 @@ class ClusterView:
             self._make_copy(copy)
 
     def _make_copy(self, copy: str) -> None:
-        """Bring a copy up to date with its stored group. Its records have the revisions of the stored ones.
+        """Derive a clone instance from its stored group. Its records get the revisions of the stored ones.
 
-        Whatever the database contains, a copy never has a resource that must exist only once.
+        Whatever the store contains, an instance never has a resource that must exist only once.
         """
         node, stored = copy_node(copy), self.stored_groups.get(stored_id(copy))
         for resource in self.resources_of.pop(copy, {}):
@@ -472,7 +467,7 @@ class ClusterView:
             self.touched.add(known.record.group)
 
     def _count_group(self, group: str) -> None:
-        """Update on which node the group counts when the coordinator chooses nodes for groups."""
+        """Update the group's entry in `occupancy`, which placement uses."""
         spec, assignment = self.groups.get(group), self.assignments.get(group)
         if spec is None or assignment is None:
             self.occupancy.put(group, None)
@@ -508,10 +503,10 @@ class ClusterView:
             self.touched.add(spec.group)
             self._make_copies(spec.group)
 
-    # ---------------------------------------------------------------- questions
+    # ---------------------------------------------------------------- queries
 
     def damaged_revision(self, key: str) -> int | None:
-        """Return the revision of a record that cannot be read; None if the record is not damaged."""
+        """Return the revision of a corrupt record; None if the record is not corrupt."""
         return self._revisions[key] if key in self.damaged else None
 
     @property
@@ -521,19 +516,19 @@ class ClusterView:
 
     @property
     def cluster_spec(self) -> ClusterSpec:
-        """The specification of the cluster; the defaults before this view has read the database."""
+        """The cluster's spec; the defaults before this view has read the store."""
         return self.cluster.record if self.cluster is not None else _NO_CLUSTER
 
     def quorum_fact(self, node: int) -> QuorumFact | None:
-        """Return what a node reports of the quorum storage in its present incarnation; None without such a report."""
+        """Return a node's quorum storage status from its current incarnation, or None."""
         return self._present_fact(self.quorum_facts, node)
 
     def store_member_fact(self, node: int) -> MemberFact | None:
-        """Return what a node reports of its database member in its present incarnation; None without such a report."""
+        """Return the status of a node's etcd member from its current incarnation, or None."""
         return self._present_fact(self.store_members, node)
 
     def _present_fact(self, table: dict[int, Known[F]], node: int) -> F | None:
-        """Return the fact of a node; None if the node is not up, or has not reported in its present incarnation."""
+        """Return a node's status; None if the node is not up, or has not reported in its current incarnation."""
         known, member = table.get(node), self.authority.up().get(node)
         if known is None or member is None or known.record.incarnation != member.record.incarnation:
             return None
@@ -545,10 +540,10 @@ class ClusterView:
         return next((node for node, fact in facts if fact is not None and fact.controls_storage), 0)
 
     def quorum_member_report(self) -> QuorumFact | None:
-        """Return what the nodes report of the quorum resource's database member.
+        """Return the status of the quorum resource's etcd member.
 
-        The node that controls the quorum storage reports this member. If the member runs on a witness host, any node
-        that reaches the host reports it.
+        The node that controls the quorum storage reports it. If the member runs on a witness host, any node that
+        reaches the host reports it.
         """
         if self.quorum_spec.kind != "witness":
             holder = self.quorum_holder()
@@ -561,11 +556,10 @@ class ClusterView:
         return self.authority.voters & self.able_to_vote()
 
     def able_to_vote(self) -> frozenset[int]:
-        """Return all who are up as voters if they have a vote.
+        """Return the nodes, and the quorum resource, that count as up if they have a vote.
 
-        These are the nodes whose members work, and the quorum resource if its member runs. A node whose member does not
-        work is not included, even if the node is healthy otherwise. A node that waits to be admitted is included if its
-        member works.
+        What counts is a working etcd member. An otherwise healthy node without one is left out, and a node that is
+        waiting for admission with one is included.
         """
         failing = {
             node
@@ -584,7 +578,7 @@ class ClusterView:
         return known.record if known else GroupIntent()
 
     def node_intent(self, node: int) -> NodeIntent:
-        """Return what an administrator wants of a node, for example that it is paused."""
+        """Return the administrator's intent for a node, for example that it is paused."""
         known = self.node_intents.get(node)
         return known.record if known else NodeIntent()
 
@@ -594,7 +588,7 @@ class ClusterView:
         return known is not None and (known.record.state, known.record.incarnation) == ("up", assignment.incarnation)
 
     def fact(self, assignment: Assignment) -> GroupFact | None:
-        """Return what the owner reports about the group under exactly this assignment (rule 14).
+        """Return the group's status as its owner reported it under exactly this assignment (rule 14).
 
         Return None if the owner has not reported under this assignment: the group then counts as offline.
         """
@@ -613,7 +607,7 @@ class ClusterView:
         return {reader for reader, source in self.readers.items() if source in names}
 
     def followers_of(self, groups: Collection[str]) -> set[str]:
-        """Return the groups that may have to move, or to change their copies, because one of these has changed."""
+        """Return the groups that may have to move, or change their instances, because one of `groups` has changed."""
         stored = {stored_id(group) for group in groups} if self.copies or self.copied else set()
         names = {name for name, spec in self.copied.items() if spec.id in stored}
         stored |= {own for own, spec in self.needing.items() if names & {n.casefold() for n in spec.needs_copy_of}}
@@ -624,17 +618,17 @@ class ClusterView:
         return companions | self.readers_of(groups) | stored
 
     def running_as(self, group: str) -> list[str]:
-        """Return the ids under which a group has assignments: its own id, or the ids of its copies by node."""
+        """Return the ids under which a group has assignments: its own, or those of its instances, ordered by node."""
         copies = [copy for _, copy in sorted(self.copies.get(group, {}).items())]
         return [group, *copies] if group in self.assignments else copies
 
     def group_name(self, group: str) -> str:
-        """Return the name of a group, also that of a copy which does not exist at present."""
+        """Return the name of a group or clone instance. The instance need not currently exist."""
         spec, node = self.groups[stored_id(group)].record, copy_node(group)
         return f"{spec.name}{AT}{self.nodes[node].record.name if node in self.nodes else node}" if node else spec.name
 
     def member(self, group: str, name: str) -> ResourceSpec | None:
-        """Return the resource with this name in the group with this id, without regard to case."""
+        """Return the resource with this name (case-insensitive) in the group with this id."""
         folded = name.casefold()
         return next((one for one in self.resources_of.get(group, {}).values() if one.name.casefold() == folded), None)
 
@@ -651,15 +645,15 @@ class ClusterView:
         return self.full_name(spec) if is_ambiguous else spec.name
 
     def find(self, table: dict[str, Known[N]], name: str) -> N | None:
-        """Return the object in `table` whose name is `name`, without regard to case (I-13)."""
+        """Return the object in `table` with this name, compared case-insensitively (I-13)."""
         folded = name.casefold()
         return next((known.record for known in table.values() if known.record.name.casefold() == folded), None)
 
 
 def _replace_entry(tables: dict[str, dict[T, V]], group: str, at: T, entry: V | None) -> None:
-    """Replace the table of a group by one with another entry. None removes the entry.
+    """Set an entry in a group's table, copy-on-write. None removes the entry.
 
-    The former table stays as it is, because copies of the view still use it.
+    The previous table stays unchanged, because copies of the view still share it.
     """
     table = tables.get(group, {}).copy()
     table.pop(at, None)

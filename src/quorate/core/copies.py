@@ -1,4 +1,4 @@
-"""Tell how the copy of a group on a node is, and whether it serves the groups that need it (decision 0259)."""
+"""Determine the health of a cloned group's instances, and whether they serve dependent groups (decision 0259)."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from quorate.model.resources.copies import AT, copy_id, copy_node, stored_id
 from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
 
 CopyHealth = Literal["works", "starts", "failed", "absent"]
-"""*starts*: the copy starts or restarts. *failed*: it has no restart left. *absent*: it does not run, stops, or has
-withdrawn because a check of its node has failed."""
+"""*starts*: the instance is starting or restarting. *failed*: it has no restart left. *absent*: it is not running,
+is stopping, or has withdrawn because a check of its node has failed."""
 
 
 def health_of(view: ClusterView, copy: str) -> CopyHealth:
-    """Return how a copy is, by the report of its node."""
+    """Return the health of a clone instance, from its node's status."""
     known, intent = view.assignments.get(copy), view.intent(copy)
     if known is None or not view.owner_is_up(known.record):
         return "absent"
@@ -40,12 +40,15 @@ def health_of(view: ClusterView, copy: str) -> CopyHealth:
 
 
 def working_nodes(view: ClusterView, group: str) -> list[int]:
-    """Return the nodes on which a copy of the group works."""
+    """Return the nodes on which an instance of the cloned group works."""
     return sorted(node for node, copy in view.copies.get(group, {}).items() if health_of(view, copy) == "works")
 
 
 def copy_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
-    """Return why a copy that the group needs does not work on the node, a lasting reason first; None if all work."""
+    """Return why an instance that the group needs does not work on the node; None if all work.
+
+    A lasting reason takes precedence over an instance that is only starting.
+    """
     found = (_obstacle(view, name, node) for name in group.needs_copy_of)
     return min(filter(None, found), key=lambda why: why.code == "copy_starts", default=None)
 
@@ -61,10 +64,10 @@ def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
 
 
 def serving_nodes(view: ClusterView, group: GroupSpec) -> frozenset[int]:
-    """Return the nodes on which the group may run, as far as the copies that it needs decide that.
+    """Return the nodes on which the group may run, judged by the clone instances that it needs.
 
-    These are the nodes on which the copies work. The group also waits on its own node for a copy that starts. If the
-    copies work nowhere, as after the start of the cluster, it may wait on every node that is about to have them.
+    These are the nodes on which the instances work. On its own node, the group also waits for an instance that is
+    starting. If the instances work nowhere, as after a cold start, it may wait on any node that is about to have them.
     """
     found = {node: copy_obstacle(view, group, node) for node in view.authority.up()}
     working = {node for node, why in found.items() if why is None}
@@ -82,7 +85,7 @@ def _is_coming(view: ClusterView, why: Reason | None) -> bool:
 
 
 def groups_that_need(view: ClusterView, copy: str) -> list[str]:
-    """Return the names of the groups that need this copy, and may still run on its node."""
+    """Return the names of the groups that need this instance, and may still run on its node."""
     name, node = view.groups[stored_id(copy)].record.name.casefold(), copy_node(copy)
     found = []
     for spec in view.needing.values():
@@ -97,5 +100,5 @@ def groups_that_need(view: ClusterView, copy: str) -> list[str]:
 
 
 def is_copy(group_or_resource: str) -> bool:
-    """Return True if this id or name is that of a copy, or of one of its resources."""
+    """Return True if this id or name belongs to a clone instance, or to one of its resources."""
     return AT in group_or_resource

@@ -1,6 +1,6 @@
-"""Find the addresses and DNS names under which clients reach the cluster itself (decision 0174).
+"""Find the virtual IPs and DNS names at which clients reach the cluster itself (decision 0174).
 
-The core group has them. One address is the cluster property `address`. Administrators can add more resources.
+They are resources of the core group. One is the cluster property `address`; administrators can add more.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from quorate.model.resources.workload import CORE_ADDRESS, CORE_GROUP
 
 
 def cluster_address(view: ClusterView) -> str:
-    """Return the cluster's own address, as the cluster property `address` has it. Return "" if there is none."""
+    """Return the cluster's virtual IP (the cluster property `address`); an empty string if there is none."""
     known = view.resources.get(CORE_ADDRESS)
     return str(known.record.properties.get("address", "")) if known is not None else ""
 

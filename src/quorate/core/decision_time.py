@@ -1,7 +1,6 @@
-"""Hold the time that policies use: the wall clock of the node that decides.
+"""Provide the time that policies use: the wall clock of the deciding node.
 
-Delays, windows and periods that administrators set depend on the wall clock. Authority never depends on the wall clock
-(design §4).
+The delays, windows and periods that administrators set depend on the wall clock. Authority never does (design §4).
 """
 
 from __future__ import annotations
@@ -12,21 +11,21 @@ from typing import Final
 from quorate.model.base import LocalValue, MutableState
 
 CLOCK_DIFFERENCE_S: Final = 3.0
-"""By how many seconds the clocks of two nodes may differ, when times that they have reported are compared."""
+"""The tolerated clock skew between two nodes when their reported times are compared, in seconds."""
 FUTURE_TIMES_KEPT: Final = 10_000
 
 
 class FutureTimes(MutableState):
-    """Remembers when this node first met each recorded time that its own clock had not reached (decision 0216).
+    """Remembers when this node first saw each recorded timestamp that lay in its future (decision 0216).
 
-    Such a time comes from a node whose clock is ahead, or the own clock was set back. A wait of some seconds that
-    counted from such a time could keep a group offline for hours.
+    Such a timestamp comes from a node whose clock is ahead, or this node's clock was set back. A wait of a few seconds
+    that counted from it could keep a group offline for hours.
     """
 
     _met_s: dict[float, float] = {}
 
     def as_past(self, at_s: float, wall_s: float) -> float:
-        """Return the wall time from which a wait after the recorded time `at_s` counts. It is never after `wall_s`."""
+        """Return the time from which a wait after the recorded time `at_s` counts. It is never after `wall_s`."""
         if at_s <= wall_s and at_s not in self._met_s:
             return at_s
         met_s = self._met_s[at_s] = min(self._met_s.pop(at_s, wall_s), wall_s)
@@ -40,20 +39,20 @@ def _no_words(_at_s: float) -> str:
 
 
 class DecisionTime(LocalValue):
-    """Holds the wall time of one decision, the hour of the cluster's day, and when the next hour begins."""
+    """The wall-clock time of one decision, the hour in the cluster's time zone, and when the next hour begins."""
 
     wall_s: float
     hour: int = 0
     next_hour_s: float = 0.0
     up_since_s: Mapping[int, float] = {}
-    """For each node: the wall time since when the deciding node has seen it up in its present incarnation."""
+    """For each node: since when the deciding node has seen it up in its current incarnation (wall clock)."""
     joining_since_s: Mapping[int, float] = {}
-    """For each node: the wall time since when the deciding node has seen it ask to be admitted."""
+    """For each node: since when the deciding node has seen its join request (wall clock)."""
     future_times: FutureTimes | None = None
     """None in explanations and forecasts, which take all recorded times as they are."""
     when: Callable[[float], str] = _no_words
-    """Returns a wall time as the end of a sentence, such as " at 22:07". Empty if the time is not known."""
+    """Formats a wall-clock time as the end of a sentence, such as " at 22:07". Empty if the time is unknown."""
 
     def as_past(self, at_s: float) -> float:
-        """Return the wall time from which a wait after the recorded time `at_s` counts."""
+        """Return when a wait after the recorded time `at_s` begins: at `at_s`, unless that was in the future."""
         return self.future_times.as_past(at_s, self.wall_s) if self.future_times is not None else at_s

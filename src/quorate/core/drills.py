@@ -1,7 +1,7 @@
-"""Decide if a drill may begin, when it has ended, and when it must be stopped (decision 0189).
+"""Decide whether a drill may begin, when it has finished, and when it must be aborted (decision 0189).
 
-A drill begins only if the whole cluster works, and if the forecast says that no group would stay offline. So it can
-cause interruptions, but no outage.
+A drill begins only if the whole cluster is healthy, and if the forecast says that no group would stay offline. So it
+can cause interruptions, but no lasting outage.
 """
 
 from __future__ import annotations
@@ -30,14 +30,14 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.shown_text import counted, seconds
 
 LIMIT_S: Final = 240.0
-"""A drill has failed if the cluster does not work again after this time, in seconds."""
+"""A drill has failed if the cluster has not recovered after this many seconds."""
 CRASH_LIMIT_S: Final = 30.0
-"""A resource whose processes were killed fails within this time, in seconds, if it has any."""
+"""Seconds within which a resource fails after its processes were killed, if it has any."""
 DAY_S: Final = 86_400.0
 
 
 def active_drill(view: ClusterView) -> Drill | None:
-    """Return the drill that is under way; None if there is none."""
+    """Return the drill in progress, or None."""
     return next((known.record for _, known in sorted(view.drills.items()) if known.record.state in ACTIVE), None)
 
 
@@ -95,7 +95,7 @@ def _staying_groups(view: ClusterView, drill: Drill, decision_time: DecisionTime
 def _not_ready(view: ClusterView, node: int, wall_s: float, drilled: int = 0) -> str | None:
     """Return why a node is not ready for a drill; None if it is.
 
-    During a drill, the node `drilled` can suspect all others, because it does not hear them.
+    Suspicions written by the node `drilled` are ignored: during a drill it may not hear the others.
     """
     obstacle = node_obstacle(view, node, wall_s)
     if obstacle is not None:
@@ -109,7 +109,7 @@ def _node_failure_objections(view: ClusterView, drill: Drill, name: str, wall_s:
     found = []
     if is_near_quarantine(view, drill.node, wall_s):
         found.append(error("drill_after_failures", where="drill", node=name))
-    if levels_of(view, drill.node):  # the others would suspect the node, and fence it at once
+    if levels_of(view, drill.node):  # the others would suspect the node, and fence it immediately
         found.append(error("drill_fences_node", where="drill", node=name))
     if drill.kind == "kill" and not software_of(view, drill.node).can_restart:
         found.append(error("node_cannot_restart", where="drill", node=name))
@@ -124,7 +124,7 @@ def _node_failure_objections(view: ClusterView, drill: Drill, name: str, wall_s:
 
 
 def groups_that_do_not_work(view: ClusterView, wall_s: float) -> list[str]:
-    """Return the names of the groups that should work, but do not."""
+    """Return the names of the groups that should be online, but are interrupted."""
     causes = (
         (known.record.name, interruption_cause(view, group, wall_s)) for group, known in view.stored_groups.items()
     )
@@ -132,14 +132,14 @@ def groups_that_do_not_work(view: ClusterView, wall_s: float) -> list[str]:
 
 
 class Ending(LocalValue):
-    """Says how a drill has ended."""
+    """The outcome of a drill."""
 
     state: DrillState
     why: str = ""
 
 
 def ending_of(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption], wall_s: float) -> Ending | None:
-    """Return how a drill has ended; None if it must go on. `ended` has the interruptions that are over."""
+    """Return the outcome of a drill; None if it is still running. `ended` are the interruptions that are over."""
     if drill.stop:
         return Ending("interrupted", "somebody stopped it")
     for node in sorted(view.nodes.keys() - {drill.node}):
@@ -185,7 +185,7 @@ def _during(drill: Drill, ended: Iterable[EndedInterruption]) -> list[EndedInter
 def with_result(
     view: ClusterView, drill: Drill, ending: Ending, ended: Iterable[EndedInterruption], wall_s: float
 ) -> Drill:
-    """Return the record of a drill that has ended, with the time for which each group was away."""
+    """Return the record of a finished drill, with the downtime of each group."""
     away_ms: dict[str, int] = {}
     for one in _during(drill, ended) if drill.began_s else ():
         if (known := view.groups.get(one.group)) is not None:
@@ -207,12 +207,12 @@ def drained(intent: NodeIntent, drill: Drill, wall_s: float) -> NodeIntent:
 
 
 def resumed(intent: NodeIntent, drill: Drill) -> NodeIntent | None:
-    """Return the intent with which the node takes groups again; None if the node is not drained by this drill."""
+    """Return the intent that resumes the node; None if this drill did not drain it."""
     return replace(intent, paused=False, drain="", drain_target=0) if intent.drain == drill.id else None
 
 
 def scheduled_node(view: ClusterView, hour: int, wall_s: float) -> int:
-    """Return the node for a scheduled drill that is due now: the one whose last drill was the longest ago. 0: none."""
+    """Return the node for a scheduled drill that is due now: the least recently drilled one. 0 if none is due."""
     cluster = view.cluster_spec
     done = [known.record for known in view.drills.values() if known.record.state != "refused"]
     if not cluster.drill_interval_days or hour != cluster.drill_hour:
@@ -225,7 +225,7 @@ def scheduled_node(view: ClusterView, hour: int, wall_s: float) -> int:
 
 
 def drill_sentence(drill: Drill) -> str:
-    """Return how a drill went, as text."""
+    """Describe the outcome of a drill in one sentence."""
     if drill.state in ACTIVE:
         return "the drill is under way" if drill.state == "running" else "the drill begins soon"
     text = f"the drill {drill.state}" if drill.state == "succeeded" else f"the drill {_WORDS[drill.state]}: {drill.why}"

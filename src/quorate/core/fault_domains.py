@@ -1,7 +1,6 @@
-"""Find out which fault domains contain which nodes, from the records of nodes and of fault domains (decision 0187).
+"""Determine which fault domains contain which nodes (decision 0187).
 
-A fault domain exists if somebody created it, or if a node names it. Names are unique, and upper and lower case do not
-matter.
+A fault domain exists if it was created explicitly, or if a node names it. Names are unique and case-insensitive.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ Domains = Mapping[str, FaultDomain]
 
 
 def created_domains(view: ClusterView) -> FaultDomainTree:
-    """Return the fault domains that people have created or described."""
+    """Return the fault domains that administrators have created or described."""
     return view.fault_domains.record if view.fault_domains is not None else FaultDomainTree()
 
 
@@ -33,7 +32,7 @@ def _places(site: str, inner: tuple[str, ...]) -> Iterator[tuple[FaultDomainKind
 
 
 def fault_domains(view: ClusterView, *, without: int = 0) -> dict[str, FaultDomain]:
-    """Return all fault domains by their names in lower case. Ignore what the node `without` says about its place."""
+    """Return all fault domains by lowercase name. Ignore the location of the node `without`."""
     found = dict(created_domains(view).domains)
     for node, known in sorted(view.nodes.items()):
         parent = ""
@@ -43,7 +42,7 @@ def fault_domains(view: ClusterView, *, without: int = 0) -> dict[str, FaultDoma
 
 
 def containing(domains: Domains, name: str) -> tuple[FaultDomain, ...]:
-    """Return the fault domain with this name, after those that contain it. The largest one comes first."""
+    """Return the fault domain with this name and its ancestors, the outermost first."""
     found: list[FaultDomain] = []
     while (one := domains.get(name.casefold())) is not None and len(found) < len(KINDS):
         found.insert(0, one)

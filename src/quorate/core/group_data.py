@@ -1,4 +1,4 @@
-"""Decide if a program may write a key or a node attribute, and return the new data of the group."""
+"""Validate a program's write of a group key or a node attribute, and return the group's new data."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ def name_problem(name: str) -> Problem | None:
 def write_key(
     data: GroupData, name: str, value: bytes | None, *, condition: str = "", request: str
 ) -> GroupData | Problem:
-    """Return the keys of a group after a write, or the reason why the write is refused.
+    """Return the group's data after a key was written, or the reason why the write is rejected.
 
-    Without a value, the key is deleted. `condition` is the version that the key must have, and `0` if it must not
-    exist. `request` identifies the write. If the same write was already carried out, nothing changes.
+    A value of None deletes the key. `condition` is the version that the key must have (compare-and-swap), or `0` if it
+    must not exist. `request` is an idempotency key: a repeated write changes nothing.
     """
     if request in data.writes:
         return data
@@ -68,9 +68,9 @@ def write_attribute(
     incarnations: Collection[str],
     request: str,
 ) -> GroupData | Problem:
-    """Return the data of a group after a node attribute was set, or deleted if there is no value.
+    """Return the group's data after a node attribute was set, or deleted if `value` is None.
 
-    `incarnation` is the incarnation of the node if the attribute ends with it, and otherwise empty. Attributes whose
+    `incarnation` is the node's incarnation if the attribute expires with it, and otherwise empty. Attributes whose
     incarnation is not in `incarnations` are deleted.
     """
     if request in data.writes:

@@ -1,8 +1,8 @@
-"""Choose the history records and the tokens that can be deleted, because they are too old or too many.
+"""Choose the history records and tokens to delete, because they are too old or too many (decision 0073).
 
-Decision 0073 explains why they are deleted. History records are sorted by their revision in the database. The age of a
-record comes from its id, which is a ULID. No record younger than `MIN_AGE_S` is deleted, however many records there
-are. Young records are needed, because they show whether a change of unknown outcome was executed.
+History records are ordered by their store revision. The age of a record comes from its id, which is a ULID. No record
+younger than `MIN_AGE_S` is ever deleted, because recent records show whether a change with an unknown outcome was
+committed.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ DAY_S: Final = 86_400.0
 
 
 class Entry(LocalValue):
-    """Names one history record by its id and the revision of the database at which it was written."""
+    """One history record: its id and the store revision at which it was written."""
 
     id: str
     revision: int
@@ -36,7 +36,7 @@ def records_to_delete(entries: Iterable[Entry], now_s: float, *, keep_days: int,
     for rank, entry in enumerate(ordered):
         born = change_id_time_s(entry.id)
         age_s = now_s - born if born is not None else None
-        if age_s is not None and abs(age_s) < MIN_AGE_S:  # a record of a wrong clock must not keep all later ones
+        if age_s is not None and abs(age_s) < MIN_AGE_S:  # abs(): a far-future record must not block the rest
             break
         if rank >= surplus and (age_s is None or age_s < keep_days * DAY_S):
             break
@@ -49,7 +49,7 @@ def tokens_to_delete(
 ) -> tuple[str, ...]:
     """Return the keys of the tokens that expired long ago, and of expired tokens above the limit.
 
-    A used token stays until it expires, because the machine that used it may ask again.
+    A used token stays until it expires, because the machine that used it may retry.
     """
     expired = sorted(
         ((record.expires_s, key) for key, record in tokens if record.expires_s < now_s - MIN_AGE_S), reverse=True

@@ -1,7 +1,7 @@
-"""Replace the keys that all nodes share, in three steps that survive a crash (decision 0151).
+"""Rotate the keys that all nodes share, in three crash-safe steps (decision 0151).
 
-Between two steps, nodes with old keys and nodes with new keys understand each other. A node that is down takes no step.
-When the node starts, it gets the present keys from other nodes.
+Between two steps, nodes with old keys and nodes with new keys can still communicate. A node that is down takes no step.
+When it starts, it gets the current keys from other nodes.
 """
 
 from __future__ import annotations
@@ -15,11 +15,10 @@ from quorate.model.shared_keys import KEY_STEPS, KeyChange, KeyFact, NodeKeys, c
 
 
 def next_state(change: KeyChange, key_progress: Mapping[int, KeyFact], up: Collection[int]) -> KeyChange | None:
-    """Return the next state of a key replacement, for the coordinator to record; None if nothing changes now.
+    """Return the next state of a key rotation, for the coordinator to record; None if nothing changes now.
 
-    The node that takes the step *accept* before all other nodes makes the new keys. If this node is lost before another
-    node has the keys, nobody can tell whether the lost node uses them. So another node makes other keys, with the next
-    number.
+    The first node that takes the step *accept* generates the new keys. If it is lost before another node has them,
+    nobody can tell whether it uses them. So another node generates other keys, with the next number.
     """
     if change.step == "done":
         return None
@@ -34,7 +33,7 @@ def next_state(change: KeyChange, key_progress: Mapping[int, KeyFact], up: Colle
 
 
 def participants(view: ClusterView) -> frozenset[int]:
-    """Return who takes part in a key replacement: the nodes that are up, and a witness host whose member runs."""
+    """Return the participants of a key rotation: the nodes that are up, and a witness host whose etcd member runs."""
     quorum_report = view.quorum_member_report() if view.quorum_spec.kind == "witness" else None
     return frozenset(view.authority.up()) | (
         {QUORUM_VOTER} if quorum_report is not None and quorum_report.runs else set()
@@ -48,10 +47,10 @@ def holders(change: KeyChange, key_progress: Mapping[int, KeyFact], up: Collecti
 
 
 def missed_step(change: KeyChange, progress: KeyFact) -> bool:
-    """Return True if the replacement counts as ended, but the node with this progress still accepts the old keys.
+    """Return True if the rotation is recorded as done, but the node with this progress still accepts the old keys.
 
-    The node was off during the last steps, or an evicted machine has changed the record of the replacement. It can
-    write to the database until all nodes refuse its keys.
+    The node was off during the last steps, or an evicted machine has changed the record of the rotation. Such a machine
+    can write to the store until all nodes reject its keys.
     """
     return change.step == "done" and not progress.has_taken(replace(change, step="refuse"))
 
@@ -59,14 +58,14 @@ def missed_step(change: KeyChange, progress: KeyFact) -> bool:
 def keys_to_take(
     held: NodeKeys, answers: Mapping[int, NodeKeys], others: int, *, works: bool = False
 ) -> NodeKeys | None:
-    """Return the newer keys that a node should take from other nodes; None if it has the newest keys.
+    """Return the newer keys that a node should adopt from other nodes; None if it needs none.
 
-    `held` are the keys of the node itself. `answers` are the keys that other nodes have sent, by the number of the
-    node, and `others` is the number of all other nodes.
+    `held` are the node's own keys. `answers` are the keys that other nodes have sent, by node number, and `others` is
+    the number of all other nodes.
 
-    One of the nodes that answered may have been evicted. So if the newer keys do not fit together, more than half of
-    the other nodes must have the same side. The same is required if the database works with the present keys (`works`).
-    Otherwise raise KeysContradict.
+    A node that responded may have been evicted. So if the newer keys are incompatible with each other, more than half
+    of the other nodes must agree. The same is required if the store works with the current keys (`works`). Otherwise
+    raise `KeysContradict`.
     """
     newer = {node: one for node, one in answers.items() if age(one) > age(held)}
     if all(_accept_each_other(held, one) for one in newer.values()):
@@ -83,11 +82,11 @@ class KeysContradict(Exception):
 
 
 def age(held: NodeKeys) -> tuple[int, int]:
-    """Return a value that is larger for newer keys."""
+    """Return a sort key that is larger for newer keys."""
     return held.key_progress.number, KEY_STEPS.index(held.key_progress.step)
 
 
 def _accept_each_other(one: NodeKeys, other: NodeKeys) -> bool:
-    """Return True if each of two nodes accepts the authority that signed the certificate of the other node."""
+    """Return True if each of two nodes trusts the CA that signed the other's certificate."""
     signing = [certificates(held.node_authorities)[0] for held in (one, other)]
     return signing[0] in certificates(other.node_authorities) and signing[1] in certificates(one.node_authorities)

@@ -1,4 +1,4 @@
-"""Decide which OCF agents a node asks if something of theirs is left, and what it may stop (decision 0208)."""
+"""Decide which OCF agents a node probes for leftover resources, and which it may stop (decision 0208)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ DISK_AGENTS: Final = frozenset(
 
 
 def disk_resources(view: ClusterView) -> frozenset[str]:
-    """Return the resources that can take files away from a node when its lease ends."""
+    """Return the resources whose files can vanish from a node when its lease expires."""
     return frozenset(
         own
         for own, known in view.stored_resources.items()
@@ -39,10 +39,10 @@ def may_use_disk(view: ClusterView, group: str) -> bool:
 
 
 def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:
-    """Return the resources of agents that should not run on the node, each with True if the node may stop it.
+    """Return the agent resources that should not run on the node, each with True if the node may stop it.
 
-    `noted` has the resources that the node has started and never stopped, also deleted ones. Only these may be stopped,
-    and they come first. Somebody else has started all others, perhaps on purpose.
+    `noted` are the resources that the node has started and never stopped, including deleted ones. Only these may be
+    stopped, and they come first. Any other was started outside the cluster, perhaps on purpose.
     """
     agents = (resource for resource, known in view.stored_resources.items() if is_agent(known.record.type))
     found: dict[str, bool] = {}
@@ -56,7 +56,7 @@ def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall
 
 
 def found_elsewhere(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
-    """Return each resource that a node has found although it should not run there, with the node and its words."""
+    """Return each resource that was found on a node where it should not run, with that node and its message."""
     return [
         (view.resources[resource].record, node, words)
         for node in sorted(view.types.keys() & view.authority.up())
@@ -68,7 +68,7 @@ def found_elsewhere(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
 def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     """Return True if the resource should run on the node. Its start then handles whatever is there."""
     if copy_id(stored_id(spec.group), node) in view.assignments:
-        return True  # the copy starts or stops it
+        return True  # the clone instance starts or stops it
     known = view.assignments.get(spec.group)
     return known is not None and known.record.owner == node and should_be_online(spec, view.intent(spec.group))
 

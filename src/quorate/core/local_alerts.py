@@ -16,16 +16,16 @@ from quorate.model.problems import Problem, warning
 from quorate.model.shown_text import listed
 
 HOLD_S: Final = 30.0
-"""How long the trouble must last. An election or a short network outage is over by then."""
+"""How long the problem must last. An election or a short network outage is over by then."""
 START_HOLD_S: Final = 120.0
-"""How long a node stays quiet after the start of its sentinel, because the other nodes may still be booting."""
+"""How long a node sends no alert after its sentinel has started, because the other nodes may still be booting."""
 SENDERS: Final = 2
-"""How many of the nodes that hear each other send, besides the coordinator."""
+"""How many of the nodes that hear each other send the alert, besides the coordinator."""
 MAX_NAMES: Final = 8
 
 
 class LocalAlerts(Value, frozen=True, kw_only=True):
-    """What a node remembers about its own alerts, also across a restart of its service."""
+    """The state of a node's own alerts, which survives a restart of its daemon."""
 
     trouble_since_s: float | None = None
     healthy_since_s: float | None = None
@@ -35,11 +35,11 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
 
     @property
     def is_open(self) -> bool:
-        """True if an alert has begun and not ended."""
+        """True if an alert is firing and not resolved."""
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
     def in_trouble(self, now_s: float, make: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
-        """Return the state while the trouble lasts. `make` gets its age in seconds, and returns a new alert."""
+        """Return the next state while the problem lasts. `make` gets its age in seconds, and returns a new alert."""
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
         begins = may_send and not self.is_open and now_s - since_s >= HOLD_S
         return LocalAlerts(
@@ -47,7 +47,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         )
 
     def healthy(self, now_s: float, wall_s: float) -> LocalAlerts:
-        """Return the state while there is no trouble."""
+        """Return the next state while there is no problem."""
         if not self.is_open:
             return LocalAlerts(alerts=self.alerts)
         since_s = now_s if self.healthy_since_s is None else min(self.healthy_since_s, now_s)
@@ -56,7 +56,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         return LocalAlerts(alerts=(*self.alerts[:-1], replace(self.alerts[-1], ended_s=wall_s - (now_s - since_s))))
 
     def next_message(self, receiver: AlertReceiver, wall_s: float, *, may_send: bool) -> tuple[Alert, Phase] | None:
-        """Return what the receiver must get now. It gets "ended" only after "began"."""
+        """Return the notification that is due for the receiver, or None. It gets "ended" only after "began"."""
         for alert in self.alerts if _wants(receiver) else ():
             told = alert.deliveries.get(receiver.name.casefold(), Delivery())
             if alert.ended_s and _awaits_end(told) and is_due(told, "ended", wall_s):
@@ -66,7 +66,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         return None
 
     def pruned(self, receivers: Iterable[AlertReceiver]) -> LocalAlerts:
-        """Return the state without the ended alerts of which no receiver must be told any more."""
+        """Return the state without the resolved alerts of which no receiver must be notified any more."""
         names = {one.name.casefold() for one in receivers if _wants(one)}
         kept = (
             alert
@@ -96,7 +96,7 @@ def has_coordinator(report: Report | None) -> bool:
 
 
 def own_side(view: ClusterView, others: Collection[NodeSpec], report: Report, now_s: float) -> list[str]:
-    """Say what a node knows for certain: which of the `others` it hears, and if its groups may run."""
+    """Describe what a node knows for certain: which of the `others` it hears, and whether its groups may run."""
     heard = {one.peer.node for one in report.heard if not one.silent}
     silent = sorted(spec.name for spec in others if spec.node not in heard)
     found = list[str]()
@@ -116,7 +116,7 @@ def _some(names: Sequence[str]) -> str:
 
 
 def filter_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning if there are receivers, but none of them would learn of a failure or a lost majority."""
+    """Return a warning if there are receivers, but none of them would learn of a failure or a loss of quorum."""
     receivers = [known.record for _, known in sorted(view.alert_receivers.items())]
     if receivers and all(one.alive_every_s for one in receivers):
         return [warning("alerts_only_heartbeats", where="cluster")]

@@ -1,7 +1,7 @@
-"""Decide when the members of the database take the timings of another profile (design §4 rule 17).
+"""Decide when the etcd members switch to the timings of another profile (design §4 rule 17).
 
-etcd reads its timings only when it starts. So the members restart one at a time, and never if that costs the majority.
-Until `settled_profile` follows, the cluster uses the longer lease and the quicker heartbeats of both profiles.
+etcd reads its timings only at startup. So the members restart one at a time, and never if that would cost quorum. Until
+`settled_profile` is updated, the cluster uses the longer lease and the faster heartbeats of the two profiles.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def outdated_members(view: ClusterView) -> list[int]:
 
 
 def can_spare(view: ClusterView, node: int) -> bool:
-    """Return True if the members that work have a majority without the member of this node."""
+    """Return True if the working etcd members have a majority without the member of this node."""
     failing = {one for one in view.authority.up() if (fact := view.store_member_fact(one)) is not None and fact.fails}
     return not view.authority.pending_voters and has_majority(
         view.authority.voters, view.voters_up() - failing - {node}
@@ -43,7 +43,7 @@ def must_restart(view: ClusterView, node: int) -> bool:
 
 
 def is_settled(view: ClusterView) -> bool:
-    """Return True if no member needs a longer lease than the new profile has, and no node still has a shorter one."""
+    """Return True if no etcd member needs a longer lease than the new profile's, and no node has a shorter one."""
     return _have_lease(view) and all(0 < found <= wanted_election_ms(view) for found in _elections_ms(view).values())
 
 

@@ -1,6 +1,6 @@
-"""Decide if a node has the resource types of a group, and find different versions, by the reports of the nodes (0165).
+"""Check from the node statuses whether a node has a group's resource types, and find version skew (decision 0165).
 
-Different versions do not prevent a move, because an upgrade of a type goes from node to node.
+Different versions do not prevent a move, because a type is upgraded node by node.
 """
 
 from __future__ import annotations

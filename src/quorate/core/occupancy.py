@@ -1,11 +1,10 @@
-"""Count, for each node, the groups that should be online there, the capacity that they demand, and their classes.
+"""Count, for each node, the groups that should be online there, their demand for capacity, and their classes.
 
-Placement uses these counts, which are updated group by group. A group counts on its node, or on the node to which it
-moves. A group that moves also takes room on the node that it leaves, and keeps other groups away there, until it has
-stopped. A group on hold counts until it has stopped.
+Placement uses these counts, which are updated incrementally. A group counts on its node, or on the node to which it
+moves. Until it has stopped, a moving group also uses capacity on the node that it leaves, and its anti-affinity applies
+there. A group on hold counts until it has stopped.
 
-`Occupancy(base)` makes a copy on which a batch of decisions can be tried. Only the counts of nodes that change are
-copied.
+`Occupancy(base)` creates a copy-on-write overlay on which a batch of decisions can be tried.
 """
 
 from __future__ import annotations
@@ -25,16 +24,14 @@ from quorate.model.resources.workload import (
 )
 
 APART, TOGETHER, SPREAD = "apart", "together", "spread"
-"""Why a class of groups is counted: to keep groups apart, to keep them together, or to spread them."""
+"""The kinds of class that are counted: anti-affinity, affinity and spread."""
 STRICT: Final[dict[SeparationLevel, str]] = {
     "node": "strict_node",
     "fault_domain": "strict_fault_domain",
     "site": "strict_site",
 }
-"""For each separation level: the kind of class for a group that lets no other group of its class into the same place.
-
-The settings of the other groups do not matter.
-"""
+"""For each separation level: the kind of class for enforced anti-affinity. It excludes all other groups of the class
+from that location, whatever their own settings."""
 _WHILE_IT_RUNS = frozenset({APART, *STRICT.values()})
 
 
@@ -61,7 +58,7 @@ class Load(MutableState):
 
 
 class Share(LocalValue):
-    """Says what one group takes from the node on which it counts."""
+    """One group's contribution to the load of its node."""
 
     node: int
     demand: Mapping[str, int]
@@ -70,7 +67,7 @@ class Share(LocalValue):
     """The node that the group is leaving and on which a part of it may still run; 0 if the group is not moving."""
 
     def on(self, node: int) -> bool:
-        """Return True if the group takes room on `node`."""
+        """Return True if the group uses capacity on `node`."""
         return node in (self.node, self.leaving)
 
 
@@ -102,7 +99,7 @@ class Occupancy:
         return self._loads.get(node, NOTHING)
 
     def share(self, group: str) -> Share | None:
-        """Return on which node a group counts and what it takes there; None if the group counts on no node."""
+        """Return on which node a group counts and what it uses there; None if it counts on no node."""
         if self._base is None or group in self._shares:
             return self._shares.get(group)
         return self._base.share(group)
@@ -177,7 +174,7 @@ def _note(groups: set[str], group: str, sign: int) -> None:
 def share_of(
     spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, fact: GroupFact | None
 ) -> Share | None:
-    """Return on which node a group counts and what it takes there.
+    """Return on which node a group counts and what it uses there.
 
     Return None if the group should be offline, or if it is on hold and has stopped.
     """
@@ -191,7 +188,7 @@ def share_of(
 
 
 def share_on(spec: GroupSpec, node: int, leaving: int = 0) -> Share:
-    """Return what the group takes on its node and on the node that it leaves."""
+    """Return what the group uses on its node, and on the node that it leaves."""
     if not (spec.anti_affinity_class_names or spec.affinity_class_names or spec.spread_class_names):
         return Share(node, spec.demand, (), leaving)
     kinds = (

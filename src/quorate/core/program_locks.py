@@ -1,8 +1,7 @@
-"""Decide which resource has a lock of its group.
+"""Track which resource holds each lock of its group.
 
-A lock lives only as long as its holder runs, and all resources of a group run on one node. So the locks are not stored:
-the cluster service of this node knows the locks that it has granted, and a new service learns them from the resource
-hosts.
+A lock lives only as long as its holder runs, and all resources of a group run on one node. So locks are not stored: the
+daemon knows the locks that it has granted, and a restarted daemon learns them from the resource hosts.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ class ProgramLocks:
         self._held[host] = {resource: set(names) for resource, names in locks.items()}
 
     def take(self, host: str, resource: str, name: str, group: Iterable[str]) -> str:
-        """Give a lock to a resource. Return the resource that has the lock now.
+        """Try to acquire a lock for a resource. Return the resource that holds the lock now.
 
         `group` contains all resources of the group.
         """
@@ -36,7 +35,7 @@ class ProgramLocks:
         return resource
 
     def is_full(self, host: str, resource: str, name: str) -> bool:
-        """Return True if a resource has so many other locks that it cannot have this one, too."""
+        """Return True if a resource already holds the maximum number of other locks."""
         return len(self._held.get(host, {}).get(resource, set()) - {name}) >= MAX_LOCKS
 
     def release(self, host: str, resource: str, name: str = "") -> None:

@@ -1,7 +1,7 @@
-"""Turn reasons, causes and proofs into sentences for people, with the catalogue of texts (design §1, promise 5).
+"""Format reasons, causes and proofs as sentences, with the message catalog (design §1, promise 5).
 
-A `Reason` has a code and the values for the gaps in its sentence. If a newer node wrote a code that this version does
-not know, the code itself is shown.
+A `Reason` has a code and the values for the placeholders of its message. If a newer node wrote a code that this version
+does not know, the code itself is shown.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _PAST: Final = {
 
 
 def sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> str:
-    """Return a reason as text for people, without capital letter and full stop."""
+    """Format a reason as text, without a capital letter and a final period."""
     message = REASONS.get(reason.code)
     if message is None:
         about = f" {name_of(reason.node)}" if reason.node else ""
@@ -57,7 +57,7 @@ def sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> str:
 
 
 def state_words(state: ResourceState) -> str:
-    """Return the state of a resource as text after its name, such as "is online". Say if it cannot run."""
+    """Format a resource state as the text after its name, such as "is online". Say if it cannot run."""
     unable = {"cannot_here": " (it cannot run there)", "cannot_anywhere": " (it cannot run on any node)"}
     return in_state(shown_state(state)) + unable.get(state, "")
 
@@ -75,7 +75,7 @@ def proof_sentence(proof: str) -> str:
 
 
 def node_name(view: ClusterView, node: int) -> str:
-    """Return the name of a node, also of an evicted one. Return its number if it has no name."""
+    """Return the name of a node, even of an evicted one. Fall back to its number."""
     if (known := view.nodes.get(node)) is not None:
         return known.record.name
     if (evicted := view.evicted.get(node)) is None:
@@ -91,10 +91,10 @@ def node_title(view: ClusterView, node: int) -> str:
 
 
 def in_words(view: ClusterView, reason: Reason) -> str:
-    """Return a reason as text for people, with the node names from `view`."""
+    """Format a reason as text, with the node names from `view`."""
     return sentence(reason, lambda node: node_name(view, node))
 
 
 def in_past(view: ClusterView, reason: Reason) -> str:
-    """Return the reason for an earlier decision in the past tense, because it may not be true any more."""
+    """Format the reason for an earlier decision in the past tense, because it may no longer be true."""
     return sentence(reason, lambda node: node_name(view, node), past=True)

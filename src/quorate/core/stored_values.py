@@ -1,7 +1,7 @@
 """Decide in which record the values of a resource type are stored (decision 0226).
 
-Each resource has a record of its own, which programs cannot reach. Release 2 knows only the keys of the group. So the
-values stay there until the functional level is raised, and each of them moves when it is written the next time.
+Each resource has a record of its own, which programs cannot access. Release 2 knows only the keys of the group. So the
+values stay there until the functional level is raised, and each one migrates on its next write.
 """
 
 from __future__ import annotations

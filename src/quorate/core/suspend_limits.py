@@ -12,7 +12,7 @@ from quorate.core.placement.replicas import has_replica
 
 
 def obstacle(view: ClusterView, group: str) -> str:
-    """Return why a group ends with the lease of its node; empty if it can be suspended."""
+    """Return why a group must be killed when its node's lease expires; empty if it can be suspended."""
     if not view.groups[group].record.suspend_limit_s:
         return "suspend_limit_s is 0"
     if (level := required_level(view, group)) != "lease":
@@ -22,10 +22,10 @@ def obstacle(view: ClusterView, group: str) -> str:
 
 
 def note_suspended(view: ClusterView, node: int, report: Report) -> None:
-    """Note in the view which nodes and groups are suspended, as far as the sentinel of `node` knows."""
+    """Record in the view which nodes and groups are suspended, as far as the sentinel of `node` knows."""
     others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
     groups = set(report.suspended or ())
-    if groups:  # a node also freezes the replicas that only stand by
+    if groups:  # a node also freezes its standby replicas
         groups = {group for group, known in view.assignments.items() if known.record.owner == node} & groups
     if others:
         owned = (group for group, known in view.assignments.items() if known.record.owner in others)
@@ -38,7 +38,7 @@ def note_suspended(view: ClusterView, node: int, report: Report) -> None:
 
 
 class OwnLimits:
-    """Keeps the limits of the groups that may run on one node: those that it owns, and those with a replica there."""
+    """Tracks the suspend limits of the groups that may run on one node: those it owns or has a replica of."""
 
     def __init__(self, node: int, view: ClusterView) -> None:
         self._node, self._view = node, view

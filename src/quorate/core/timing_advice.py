@@ -1,4 +1,4 @@
-"""Say how long a takeover can take, and when the lease is too short for the pauses that nodes have measured."""
+"""Calculate the takeover bound, and warn if the lease is too short for the pauses that nodes have measured."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.objects import LeaseChoice
 
 MEMBER_START_S: Final = 1.5
-"""The time that a takeover allows for the start of another member of the database, in seconds."""
+"""The time that a takeover allows for the start of another etcd member, in seconds."""
 RESERVE: Final = 1.5
-"""A recommended lease is so many times as long as the longest pause."""
+"""The recommended lease, as a multiple of the longest pause."""
 DISK_LEASE_MS: Final = 12_000
 """With this lease, a group that cannot be suspended survives a network outage of 10 s."""
 DISK_TYPES: Final = frozenset({"file_system", "replicated_disk", "lvm_volume_group", "virtual_machine"})
@@ -54,10 +54,10 @@ def slowest_timings(view: ClusterView, cluster: ClusterSpec) -> Timings:
 
 
 def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
-    """Return the longest time from the loss of any node until its groups may start elsewhere, in seconds.
+    """Return the maximum time from the loss of any node until its groups may start elsewhere, in seconds.
 
-    With two nodes, the database may need a new member first: the one of the quorum storage, or a temporary one beside a
-    light witness. A file server can keep the lock of a lost holder for longer, which no node knows.
+    With two nodes, etcd may need a new member first: the one on the quorum storage, or a temporary one with a light
+    witness. A file server can keep the lock of a lost holder for longer, which no node knows.
     """
     spec, voters = view.quorum_spec, view.authority.voters
     nodes = voters - {QUORUM_VOTER}
@@ -71,7 +71,7 @@ def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
 
 
 def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Problem]:
-    """Return a warning for each node that has recently stood still, or heard nobody, for longer than its lease.
+    """Return a warning for each node that has recently stalled, or been isolated, for longer than its lease.
 
     All warnings recommend the same lease.
     """
@@ -99,7 +99,7 @@ def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Pro
 
 
 def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
-    """Return the long lease and that of the profile. Return nothing if somebody has chosen a lease, or speed."""
+    """Return the long lease and the profile's lease as choices; empty if `lease_ms` is set or the profile is `fast`."""
     if view.cluster is None or view.cluster.record.lease_ms or view.cluster.record.profile == "fast":
         return ()
     cluster = replace(view.cluster.record, settled_profile="")
@@ -116,7 +116,10 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
 
 
 def open_lease_question(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
-    """Return a warning if the cluster has a disk, and nobody has chosen the lease. With `new`: if that is the first."""
+    """Return a warning if the cluster has a disk resource, and `lease_ms` has not been chosen.
+
+    With `new`, warn only if that resource is the first disk.
+    """
     has_disk = any(known.record.type in DISK_TYPES for known in view.resources.values())
     is_due = has_disk if new is None else new.type in DISK_TYPES and not has_disk
     if not is_due or not (choices := lease_choices(view)):

@@ -27,17 +27,17 @@ def missing_unit(view: ClusterView, node: int, units: Iterable[str]) -> Reason |
 
 
 def need_of_stop(view: ClusterView, spec: ResourceSpec) -> str:
-    """Return why it is not enough to kill the processes of a resource's unit, as any node reports it. Otherwise ""."""
+    """Return why killing the processes of a resource's unit is not enough, as any node reports it; empty if it is."""
     unit = unit_of(spec.type)
     reports = view.units.values() if unit else ()
     return next((why for known in reports if (why := known.record.needs_stop.get(unit))), "")
 
 
 def uncontrolled_unit(view: ClusterView, now: Assignment, units: Iterable[str]) -> Reason | None:
-    """Return a reason with the first unit that might still run outside of the cluster on a node that is up.
+    """Return a reason with the first unit that might still run outside the cluster on a node that is up.
 
     Return None if the owner may start all units. On the owner itself, a unit may still run: its resource host then
-    handles it as `already_running_action` says. The unit of a copy may run on every other node.
+    handles it as `already_running_action` says. The unit of a clone instance may run on every other node.
     """
     owner = now.owner
     for unit in units:
@@ -51,7 +51,7 @@ def uncontrolled_unit(view: ClusterView, now: Assignment, units: Iterable[str]) 
 
 
 def unit_state(view: ClusterView, node: int, unit: str) -> UnitState | None:
-    """Return what the present incarnation of a node reports about a unit. Return None before its report."""
+    """Return the state of a unit as a node's current incarnation reports it; None before its first report."""
     known, member = view.units.get(node), view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return None

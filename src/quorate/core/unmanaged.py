@@ -1,4 +1,4 @@
-"""Decide what happens if somebody starts the server of a resource outside the cluster (decision 0298)."""
+"""Decide what happens if the server of a resource is started outside the cluster (decision 0298)."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ FIRST_RELEASE: Final = 4
 
 Action = Literal["own", "undecided", "report", "stop"]
 LeaseState = Literal["valid", "awaited", "missing"]
-"""A lease is *awaited* for a short time after the start of the service."""
+"""A lease is *awaited* for a short time after the daemon has started."""
 
 
 def servers_report(view: ClusterView, node: int) -> ServersFact:
-    """Return the report of the current incarnation of a node."""
+    """Return the status of unmanaged servers from the current incarnation of a node."""
     known, member = view.servers.get(node), view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return ServersFact()
@@ -29,7 +29,7 @@ def servers_report(view: ClusterView, node: int) -> ServersFact:
 
 
 def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
-    """Return why one of these resources must not start: it runs outside the cluster, or a node has not looked yet."""
+    """Return why one of these resources must not start: it runs unmanaged, or a node has not checked yet."""
     for spec in members:
         is_machine = spec.type == MACHINE_TYPE
         if not (is_machine or view.servers) or not should_be_online(spec, view.intent(spec.group)):
@@ -53,9 +53,9 @@ def _reporting(view: ClusterView, resource: str) -> set[int]:
 def machine_action(
     view: ClusterView, resource: str, node: int, *, may_stop: bool, lease: LeaseState, is_guarded: bool
 ) -> Action:
-    """Return what a node does with a virtual machine that runs there. libvirt starts all, also those of the cluster.
+    """Return what a node does with a virtual machine that runs there. libvirt starts all, including the cluster's.
 
-    A machine that ran before the node began to guard it may be the only one. So it is stopped only if the lease is
+    A VM that ran before the node began to guard it may be the only instance. So it is stopped only if the lease is
     missing, or if the cluster runs it on another node.
     """
     if lease == "missing":

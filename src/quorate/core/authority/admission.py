@@ -1,12 +1,11 @@
 """Admit nodes to the cluster (design §4 rule 11).
 
-The coordinator asks a candidate to acknowledge the coordinator's heartbeats. If the candidate answers, the coordinator
-counts the candidate: from then on, it needs the candidate's acknowledgements (rule 4). The coordinator writes the
-admission only after its sentinel has confirmed that it counts the candidate. The candidate stays counted until the
-coordinator knows whether the admission was written.
+The coordinator asks a candidate to acknowledge its heartbeats. Once the candidate responds, it is *counted*: the
+coordinator needs its acknowledgements to keep authority without the store (rule 4). The admission is written only after
+the sentinel has confirmed this, and the candidate stays counted until the outcome is known. Otherwise an admitted node
+could take over the role while the coordinator still renews leases on the acknowledgements of the other nodes.
 
-The admission of a node does not check tokens, names and versions, because they are checked where the join request is
-written.
+Tokens, names and versions are not checked here, but where the join request is written.
 """
 
 from __future__ import annotations
@@ -26,10 +25,9 @@ class Candidate(MutableState):
 
     peer: Peer
     order_serial: int = 0
-    """Serial of the service's first order that counts the candidate; 0 while the candidate is not counted."""
+    """Serial of the daemon's first order that counts the candidate; 0 while the candidate is not counted."""
     counting: bool = False
-    """True if the candidate acknowledges our heartbeats, so that the next order to the sentinel counts the candidate.
-    """
+    """True if the candidate acknowledges our heartbeats, so that the next order to the sentinel counts it."""
     unsettled: Unsettled | None = None
 
 
@@ -44,26 +42,26 @@ class Admissions:
         return tuple(self.candidates)
 
     def counted(self) -> tuple[Peer, ...]:
-        """Return the candidates whose acknowledgements the coordinator needs although they are not yet up (rule 4)."""
+        """Return the candidates whose acknowledgements the coordinator needs, because they may soon be up (rule 4)."""
         return tuple(c.peer for c in self.candidates.values() if c.counting or c.unsettled is not None)
 
     def unsettled(self) -> tuple[Unsettled, ...]:
-        """Return the admissions that were sent to the database and may still be executed there."""
+        """Return the admissions that were sent to the store and may still commit."""
         return tuple(c.unsettled for c in self.candidates.values() if c.unsettled is not None)
 
     def adopt(self, unsettled: Unsettled) -> None:
-        """Take over an admission of unknown outcome, which the sentinel kept after the former service ended."""
+        """Take over an admission with an unknown outcome, which the sentinel kept when the previous daemon exited."""
         self.candidates.setdefault(unsettled.peer, Candidate(unsettled.peer, unsettled=unsettled))
 
     def note_order(self, serial: int, context: StepContext) -> None:
-        """Record that the order with the serial number `serial` is the first one that counts the new candidates."""
+        """Record `serial` as the first order that counts the new candidates."""
         for candidate in self.candidates.values():
             if candidate.counting and candidate.order_serial == 0:
                 candidate.order_serial = serial
                 context.due(context.now)
 
     def step(self, context: StepContext) -> None:
-        """Take the next step of every admission. The view contains the join requests."""
+        """Advance every admission by one step, from the join requests in the view."""
         view = context.view
         wanted = {
             Peer(node, known.record.incarnation): known
@@ -73,7 +71,7 @@ class Admissions:
         for peer, known in wanted.items():
             member = view.members.get(peer.node)
             if member is not None and member.record.state == "up":
-                continue  # the node's former incarnation must end first; `membership` declares it down
+                continue  # the previous incarnation must end first; `membership` declares it down
             self.candidates.setdefault(peer, Candidate(peer))
             self._advance(self.candidates[peer], known, context)
         for peer, candidate in list(self.candidates.items()):
@@ -85,9 +83,9 @@ class Admissions:
                 del self.candidates[peer]
 
     def _may_be_admitted(self, node: int) -> bool:
-        """Return True if an admission of `node` was sent and may still be executed.
+        """Return True if an admission of `node` was sent and may still commit.
 
-        An admission that was sent is continued even if the node has been barred since (rule 8).
+        Such an admission continues even if the node has been barred since, because the node may yet become up (rule 8).
         """
         return any(peer.node == node and c.unsettled is not None for peer, c in self.candidates.items())
 
@@ -116,7 +114,7 @@ class Admissions:
         node = candidate.peer.node
         member = context.view.members.get(node)
         place: Guard = Unchanged(keys.member(node), member.revision) if member else Absent(keys.member(node))
-        # If only the service of a node was restarted, the node still counts as up since the former time.
+        # If only the daemon was restarted, the node keeps the time since which it has been up.
         stayed = member is not None and member.record.state == "up" and member.record.boot_id == known.record.boot_id
         admitted = MemberRecord(
             node=node,
@@ -141,7 +139,7 @@ class Admissions:
 
     @staticmethod
     def _withdraw(candidate: Candidate, known: Known[JoinRequest], context: StepContext) -> None:
-        """Delete the join request, so that an admission of unknown outcome can never be executed (rule 8)."""
+        """Delete the join request that guards an unsettled admission, so that it cannot commit late (rule 8)."""
         node = candidate.peer.node
         if purposes.Admit(node) not in context.busy and context.commit(
             purposes.WithdrawAdmission(node), (Unchanged(keys.join(node), known.revision),), (Delete(keys.join(node)),)

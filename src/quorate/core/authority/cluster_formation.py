@@ -1,11 +1,10 @@
 """Form the cluster: a starting node that hears no coordinator becomes coordinator (design §4 rule 13).
 
-The starting node suspects the recorded coordinator and waits, like a node that is up and suspects a peer. But the
-starting node has not been admitted. Therefore every member record on which the decision was based guards the forming
-transaction.
+The starting node suspects the recorded coordinator and waits for its lease to expire, as a node that is up would. But
+the starting node has not been admitted, so the coordinator may keep its authority without this node's acknowledgements.
+Therefore `_allowed` adds conditions, and every member record behind the decision guards the forming transaction.
 
-While a node tries to form the cluster, it also asks to be admitted. If the node hears a coordinator, it stops trying to
-form the cluster.
+While a node tries to form the cluster, it also asks to be admitted. It stops trying when it hears a coordinator.
 """
 
 from __future__ import annotations
@@ -46,40 +45,38 @@ class Formation:
         self._adopting = 0
         self._wait_began_at = 0.0
         self._left_alone_until = 0.0
-        """Until when this node does not suspect the recorded coordinator again, because it cleared a suspicion."""
+        """Until when this node does not suspect the recorded coordinator again, which has just cleared a suspicion."""
         self._count = 0
         self._replaced: set[Peer] = set()
         self.replaced_nodes: frozenset[int] = frozenset()
-        """The nodes of `_hears_replaced_cluster`, for which this node waits."""
+        """The nodes found by `_hears_replaced_cluster`, for which this node waits."""
         self._noted_waiting = False
         self.acknowledges_nobody = False
-        """True if this node acknowledges no other node, because it wants to form the cluster (rules 5 and 13)."""
+        """True if this node acknowledges no peer, because it wants to form the cluster. Its acknowledgements could
+        otherwise extend the previous coordinator's authority beyond the wait (rules 5 and 13)."""
         self.order_serial = 0
-        """Serial of the service's first order that forbids the sentinel to acknowledge other nodes.
-
-        This node writes no suspicion and no forming transaction before the sentinel has confirmed the order.
-        """
+        """Serial of the daemon's first order that forbids all acknowledgements. This node writes no suspicion and no
+        forming transaction before the sentinel has confirmed that order."""
         self.unsettled: Unsettled | None = None
-        """A forming transaction that may still be executed.
-
-        Until its outcome is known, this node acknowledges nobody (rule 8).
-        """
+        """A forming transaction that may still commit. Until its outcome is known, this node acknowledges no peer: a
+        late commit would replace a coordinator whose authority it had just extended (rule 8)."""
 
     def reset(self, now: float) -> None:
-        """Start the attempt to form the cluster again, for example because this node heard a coordinator."""
+        """Restart the attempt to form the cluster, for example because this node heard a coordinator."""
         self.quiet_since, self._written_revision, self._wait_began_at = now, 0, 0.0
         self.acknowledges_nobody, self.order_serial = False, 0
 
     def note_order(self, serial: int, context: StepContext) -> None:
-        """Record that the order with the serial number `serial` is the first one that forbids all acknowledgements."""
+        """Record `serial` as the first order that forbids all acknowledgements."""
         if self.acknowledges_nobody and self.order_serial == 0:
             self.order_serial = serial
             context.due(context.now)
 
     def step(self, context: StepContext, boot_id: str, awaited: frozenset[int] = frozenset()) -> None:
-        """Take the next step towards forming the cluster, if the rules allow this step now.
+        """Take the next step toward forming the cluster, if the rules allow it now.
 
-        `awaited` are the nodes that this node must not suspect yet (rule 16).
+        `awaited` are the nodes that must not be suspected yet, because their links may return late after a network
+        outage (rule 16).
         """
         view, now = context.view, context.now
         coordinator = view.coordinator
@@ -110,8 +107,8 @@ class Formation:
         attestation = attestation_of(old.record)
         confirmed = attestation is not None and attestation.kind == "confirmed"
         if view.expulsions_left == 0 and not confirmed and old.record.node not in (context.node, *view.joins):
-            # too many nodes were declared down recently: an operator must check first
-            # (`core.membership.expulsion_limit`)
+            # Too many nodes were declared down recently, so an operator must check first
+            # (`core.membership.expulsion_limit`).
             return
         proof: Proof = attestation.kind if attestation is not None else ""
         if context.has_confirmed_end(peer_of(old.record)):
@@ -130,7 +127,7 @@ class Formation:
     def _hears_replaced_cluster(self, context: StepContext) -> bool:
         """Return True while a node that was confirmed as off for a forced quorum may still run resources.
 
-        Such a node can be back first. It ends its resources when it hears this node, which takes a while.
+        Such a node can come back first. It stops its resources when it hears this node, which takes a while.
         """
         heard = context.report.heard
         self._replaced |= {one.peer for one in on_older_timeline(context.view.epoch, heard) if one.up}
@@ -139,11 +136,10 @@ class Formation:
         return bool(self.replaced_nodes)
 
     def _settle(self, context: StepContext) -> None:
-        """Make a forming transaction of unknown outcome void, by changing the record that guards it (rule 8).
+        """Cancel a forming transaction with an unknown outcome, by rewriting the record that guards it (rule 8).
 
-        The record is written again unchanged, because a new revision is enough. If this node removed the suspicion, it
-        would look as if the suspected node were alive and had cleared the suspicion. Every starting node would then
-        wait for the suspected node for some time.
+        The content stays the same, because a new revision is enough. Removing the suspicion would look as if the
+        suspected node were alive and had cleared it, and every starting node would then back off.
         """
         unsettled = self.unsettled
         if unsettled is None or purposes.Form() in context.busy:
@@ -160,12 +156,19 @@ class Formation:
 
     @staticmethod
     def _allowed(context: StepContext, old: Known[MemberRecord] | None) -> str:
-        """Return the condition of rule 13 that lets this node form the cluster; an empty string if none is met."""
+        """Return the condition that lets this node form the cluster; an empty string if none is met (rule 13).
+
+        Each condition ensures that the previous coordinator cannot keep its authority through acknowledgements alone.
+        Otherwise the wait would prove nothing, and there could be two coordinators.
+        """
         up = context.view.up()
+        # The previous coordinator needs this node's acknowledgement, and does not get it.
         if context.node in up:
             return "own record says up"
+        # No other node is up that could acknowledge the previous coordinator.
         if set(up) <= ({old.record.node} if old else set()):
             return "only the coordinator is up"
+        # Acknowledgements replace the store only if the nodes that are up can block every majority (rule 4).
         return "" if context.view.votes_block(up) else "too few votes to block"
 
     def _suspect_and_wait(self, context: StepContext, old: Known[MemberRecord], boot_id: str) -> None:
@@ -173,7 +176,7 @@ class Formation:
             self._suspected, self._written_revision, self._wait_began_at = peer_of(old.record), 0, 0.0
         if self._written_revision and old.revision > self._written_revision:
             if old.record.suspicion is None:
-                # the recorded coordinator is alive and reaches the database, so this node waits for some time
+                # The recorded coordinator is alive and reaches the store, so back off.
                 self._left_alone_until = context.now + QUIET_AFTER_CLEARING_WAITS * context.timings.declaration_wait_s
             self._written_revision, self._wait_began_at = 0, 0.0
             context.due(self._left_alone_until)
@@ -181,6 +184,7 @@ class Formation:
         if not self._written_revision:
             self._suspect(context, old)
             return
+        # Lease times can differ between nodes, so wait for the longest of all that are recorded as up (rule 17).
         due = self._wait_began_at + max(context.wait_s(known.record) for known in context.view.up().values())
         if context.now < due:
             context.due(due)
@@ -220,8 +224,8 @@ class Formation:
         else:
             guards.append(Unchanged(keys.COORDINATOR, coordinator.revision))
         guards += [Unchanged(keys.member(node), known.revision) for node, known in view.members.items()]
-        # A refused commit shows only the records that it guarded, so there may be a record that this node has not seen.
-        # Therefore the guards demand that no unseen member record exists. Without these guards, two nodes that form a
+        # A failed transaction returns only the records that it guarded, so there may be one that this node has not
+        # seen. Therefore the guards require that no unseen member record exists. Without them, two nodes that form a
         # new cluster at the same time would both become coordinator.
         named = {context.node, *view.listed} | ({coordinator.record.node} if coordinator is not None else set())
         guards += [Absent(keys.member(node)) for node in sorted(named - view.members.keys())]
@@ -245,7 +249,7 @@ class Formation:
         ]
         if old is not None and old.record.node != context.node:
             record = old.record
-            # If this node is still recorded as up, the coordinator has not worked since the end of this node's lease.
+            # If this node is still recorded as up, the coordinator has not worked since this node's lease expired.
             times = (context.stop_time(record.node), context.stopped_at_s if machine_kept_running else 0.0)
             down = MemberRecord(
                 node=record.node,
@@ -255,7 +259,7 @@ class Formation:
                 attestation=attestation_of(record) if proof in {"fenced", "confirmed"} else None,
                 boot_id=record.boot_id,
                 at_s=context.wall_s,
-                # nobody has heard a coordinator since `quiet_since`, so the recorded one had no authority any more
+                # No coordinator was heard since `quiet_since`, so the recorded one had lost its authority.
                 stopped_at_s=min(filter(None, times), default=context.wall_s - (context.now - self.quiet_since)),
             )
             writes.append(put_member(down))
@@ -273,9 +277,10 @@ class Formation:
         outcome: Outcome,
         now: float,
     ) -> None:
-        """Process the outcome of the suspicion, the forming transaction, or the write that makes the transaction void.
+        """Process the outcome of the suspicion, the forming transaction, or the write that cancels it.
 
-        The wait before forming begins when the database confirms the suspicion (rule 5).
+        The wait begins only when the store confirms the suspicion. Until then, the suspected coordinator could still
+        renew its lease by reading its record (rule 5).
         """
         match outcome:
             case Answered(result=Committed() as result) if isinstance(purpose, purposes.SuspectBeforeForming):

@@ -1,8 +1,8 @@
-"""Compose the complete order that a service gives its sentinel.
+"""Build the order: the complete desired state that the daemon sends to its sentinel.
 
-The order says which nodes the sentinel acknowledges and watches, and whose acknowledgements it needs (design §4 rules
-2, 4, 5, 8 and 11). The order also says when all resources of the node must end (rule 3). The same view of the database
-always gives the same order.
+The order says which nodes the sentinel acknowledges and monitors, and whose acknowledgements it needs (design §4 rules
+2, 4, 5, 8 and 11). It also says when all resources of the node must stop (rule 3). The same view of the store always
+gives the same order.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 
 
 class Duties(MutableState):
-    """Holds what this node has begun: suspicions, admissions, forming the cluster, and handing the role over."""
+    """This node's operations in progress: suspicions, admissions, cluster formation and coordinator handover."""
 
     suspicions: Suspicions
     admissions: Admissions
@@ -27,7 +27,7 @@ class Duties(MutableState):
 
 
 def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, leads: bool, leaving: bool) -> Order:
-    """Return the order that tells the sentinel everything that the service wants from it now.
+    """Return the complete order for the sentinel.
 
     `up` says whether this node is recorded as up, and `leads` whether it is the coordinator.
     """
@@ -36,8 +36,8 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
     epoch = known.record.epoch if known else 0
     coordinator = known.record.node if known else 0
     unacknowledged = duties.suspicions.unacknowledged()
-    # A node that was reported off but is alive must first clear the suspicion in the database. Until then, a
-    # transaction that declares the node down may be on its way.
+    # A node that was reported as powered off but is alive must first clear the suspicion in the store. Until then, a
+    # transaction that declares it down may be in flight, and an acknowledgement would give it a lease beyond that.
     unacknowledged |= {peer_of(k.record) for k in view.members.values() if attestation_of(k.record) is not None}
     others = tuple(peer_of(member.record) for node, member in sorted(view.up().items()) if node != context.node)
     acknowledge: tuple[Peer, ...] = ()
@@ -48,6 +48,7 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
     elif up or not (duties.formation.acknowledges_nobody or duties.formation.unsettled is not None):
         acknowledge = tuple(peer for peer in others if peer.node == coordinator and peer not in unacknowledged)
         watched = tuple(peer for peer in others if peer.node == coordinator)
+    # A view that lags behind the coordinator record may lack a node that is up, whose acknowledgement is needed.
     complete = known is not None and view.position.revision >= known.revision
     unsettled: tuple[Unsettled, ...] = (*duties.suspicions.unsettled(), *duties.admissions.unsettled())
     if duties.formation.unsettled is not None:
@@ -76,18 +77,17 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
 
 
 def _may_rest(context: StepContext, others: tuple[Peer, ...]) -> tuple[Peer, ...]:
-    """Return the peers to which no connection between two members of the database leads."""
+    """Return the peers that may get fewer heartbeats, because no connection between etcd members leads to them."""
     voters = context.view.voters | context.view.pending_voters
-    if QUORUM_VOTER in voters:  # any node may have to run this member
+    if QUORUM_VOTER in voters:  # any node may have to run this etcd member
         return ()
     return tuple(peer for peer in others if not (context.node in voters and peer.node in voters))
 
 
 def _must_end(context: StepContext) -> bool:
-    """Return True if all resources on this node must end (rule 3).
+    """Return True if all resources on this node must stop, because its groups may start elsewhere (rule 3).
 
-    The resources must end if this node was ordered to leave, declared down, replaced by another incarnation, or
-    evicted.
+    That is so if this node was ordered to leave, declared down, replaced by another incarnation, or evicted.
     """
     me = context.view.members.get(context.node)
     if not context.view.is_listed(context.node):

@@ -1,7 +1,7 @@
-"""Decide which nodes must leave if some nodes of the cluster cannot hear each other (design §4, after rule 14).
+"""Resolve a partial partition, in which only some nodes cannot hear each other (design §4, after rule 14).
 
-The decision is calculated from a matrix that says which node hears which other nodes. The calculation needs no records
-of the database and no time.
+If such nodes all reach the store, suspicions would be written and cleared without end. The decision is a pure function
+of a matrix that says which node hears which.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from quorate.model.base import LocalValue
 
 
 class Resign(LocalValue):
-    """Remedy: the coordinator gives its role to a node that hears all others."""
+    """Remedy: the coordinator hands its role to a better connected node."""
 
     to: int
 
 
 class OrderOut(LocalValue):
-    """Remedy: the nodes outside the largest fully connected set must end their resources and leave."""
+    """Remedy: the nodes outside the largest fully connected set must stop their resources and leave."""
 
     nodes: tuple[int, ...]
 
@@ -27,7 +27,7 @@ Remedy = Resign | OrderOut
 
 
 def mutual_pairs(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
-    """Return, for each node, the nodes with which it exchanges heartbeats, as at least one of the two says."""
+    """Return each node's heartbeat peers. Two nodes are peers if at least one of them says so."""
     complete: dict[int, set[int]] = {node: set(row) for node, row in rows.items()}
     for node, row in rows.items():
         for other in row:
@@ -36,11 +36,10 @@ def mutual_pairs(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]
 
 
 def largest_connected(nodes: frozenset[int], pairs: Mapping[int, frozenset[int]], coordinator: int) -> frozenset[int]:
-    """Return the largest set of nodes in which all nodes hear each other.
+    """Return the largest set of nodes that all hear each other (a maximum clique).
 
-    If two sets have the same size, the set with the coordinator is taken, then the set with the lowest ids. Cuts that
-    share no node are searched separately. A search through 14 such cuts together took 3 s, and every further cut would
-    double the time.
+    Ties go to the set with the coordinator, then to the set with the lowest ids. Partitions that share no node are
+    searched separately: one search through 14 of them took 3 s, and each further one would double the time.
     """
     kept: frozenset[int] = frozenset()
     waiting = set(nodes)
@@ -80,12 +79,12 @@ def remedy(
     """Decide what the coordinator does if it and some nodes that are up do not hear each other.
 
     `rows[n]` are the nodes that n hears and that hear n, according to n's heartbeats. A node that the coordinator does
-    not hear has no entry in `rows`. `written[n]` are the nodes that n hears, as n wrote into the database. Return None
-    if the coordinator hears all nodes, or if no remedy would connect the nodes better.
+    not hear has no entry in `rows`. `written[n]` are the nodes that n hears, as n wrote to the store. Return None if
+    the coordinator hears all nodes, or if no remedy would improve connectivity.
 
-    Some nodes may exchange heartbeats with no node on the coordinator's side and still reach the database. Such nodes
-    have a closed heartbeat port: a cut network would keep them from the database, too. Nodes with a closed heartbeat
-    port renew their leases through the database, and nobody orders them to leave.
+    A node may exchange heartbeats with no node on the coordinator's side and still reach the store. Its heartbeat port
+    is then blocked, because a partition would separate it from the store, too. Such a node renews its lease through the
+    store, and is not ordered to leave.
     """
     pairs = mutual_pairs({**rows, **_written_pairs(up - rows.keys(), written)})
     up = frozenset(node for node in up if node == coordinator or pairs.get(node, frozenset()) & up)
@@ -116,10 +115,9 @@ def _connected(coordinator: int, pairs: Mapping[int, frozenset[int]]) -> frozens
 
 
 def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
-    """Return, for each node that the coordinator does not hear, with which others of them it is connected.
+    """Return the connections among the nodes that the coordinator does not hear.
 
-    Two nodes are connected if each hears the other. A node that has not written which nodes it hears counts as a node
-    that hears all others.
+    Two nodes are connected if each hears the other. A node that has not written whom it hears counts as hearing all.
     """
     hears = {node: written.get(node, not_heard) & not_heard - {node} for node in not_heard}
     return {node: frozenset(other for other in row if node in hears[other]) for node, row in hears.items()}
@@ -128,11 +126,10 @@ def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[in
 def _remedy_if_most_are_silent(
     coordinator: int, up: frozenset[int], heard: int, written: Mapping[int, frozenset[int]]
 ) -> Resign | None:
-    """Decide whether a coordinator resigns if less than half of the other nodes exchange heartbeats with it.
+    """Decide whether the coordinator resigns if fewer than half of the other nodes exchange heartbeats with it.
 
-    All these nodes reach the database. The coordinator cannot tell a cut network from a closed port, so it orders no
-    node to leave. The coordinator resigns only if the database shows a node that exchanges heartbeats with half of the
-    other nodes.
+    All these nodes reach the store. The coordinator cannot tell a partition from a blocked port, so it orders no node
+    to leave. It resigns only if the store shows a node that exchanges heartbeats with at least half of the others.
     """
     best, most = 0, heard
     for node in sorted(up - {coordinator}):

@@ -1,7 +1,7 @@
-"""Hand the coordinator's role to another node, after a cut between some nodes or after a release of the role.
+"""Hand the coordinator role to another node, after a partial partition or after the role was released.
 
-This module does not suspect nodes and does not declare them down. `resolve_cuts` returns the nodes that must be ordered
-to leave the cluster.
+This module neither suspects nodes nor declares them down. `resolve_cuts` returns the nodes that must be ordered to
+leave the cluster.
 """
 
 from __future__ import annotations
@@ -16,33 +16,32 @@ from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Unchanged
 
 LASTING_SUSPICIONS = 2
-"""A path counts as cut if it has worked in one direction only for this number of suspicion times.
+"""A path counts as partitioned after it has worked in only one direction for this many suspicion times.
 
-The path to a node also counts as cut if the node cleared a suspicion and stays silent for this time. A shorter time is
-not enough: in simulation seed 92 the coordinator itself stopped for a moment, and then ordered all other nodes to
-leave.
-"""
+The same holds if a node cleared a suspicion and stays silent for this long. A shorter time is not enough: in
+simulation seed 92 the coordinator itself stalled briefly, and then ordered all other nodes to leave."""
 
 
 class Handover:
-    """Decides when this node gives up or takes over the coordinator's role."""
+    """Decides when this node gives up or takes over the coordinator role."""
 
     def __init__(self) -> None:
         self.resigned_epoch = 0
-        """The epoch in which this node gives up the coordinator's role by its own decision; 0 if it keeps the role."""
+        """The epoch in which this node resigns as coordinator by its own decision; 0 if it keeps the role."""
         self._successor = 0
-        """The node to which this node gives the coordinator's role."""
+        """The node to which this node hands the coordinator role."""
         self._asymmetric_since: dict[int, float] = {}
         self._noticed: dict[int, float] = {}
         self._paths: dict[int, int] = {}
-        """For each node that this node hears, with how many nodes that node exchanges heartbeats."""
+        """For each node that this node hears: the number of peers with which it exchanges heartbeats."""
         self._healing_until = 0.0
 
     def resolve_cuts(self, context: StepContext, cut_off: frozenset[Peer]) -> tuple[int, ...]:
-        """Resolve network cuts that separate only some pairs of nodes (design §4, after rule 14).
+        """Resolve a partition that separates only some pairs of nodes (design §4, after rule 14).
 
-        Resign in favour of a node that hears all others, or return the nodes that must be ordered to leave. `cut_off`
-        are the peers that cleared a suspicion through the database and were not heard for a long time afterwards.
+        Otherwise suspicions would be written and cleared without end. Resign in favor of a better connected node, or
+        return the nodes that must be ordered to leave. `cut_off` are the peers that cleared a suspicion through the
+        store and then stayed silent for a long time.
         """
         heard, node = context.report.heard, context.node
         up = frozenset(context.view.up())
@@ -69,7 +68,7 @@ class Handover:
     def _is_healing(self, context: StepContext, up: frozenset[int]) -> bool:
         """Return True if a path between two nodes has begun to work within the last suspicion time.
 
-        After a repair, heartbeats return path by path. The paths that do not work yet would look like a cut.
+        After a repair, heartbeats return path by path. The paths that do not work yet would look like a partition.
         """
         heard = (h for h in context.report.heard if h.peer.node in up and not h.silent)
         former, self._paths = self._paths, {h.peer.node: len(h.mutual) for h in heard}
@@ -81,20 +80,21 @@ class Handover:
         return True
 
     def _remedy(self, context: StepContext, up: frozenset[int]) -> Remedy | None:
-        """Decide how to resolve a network cut, from the heartbeats and database records of the nodes that are up."""
+        """Choose the remedy for a partition, from the heartbeats and stored records of the nodes that are up."""
         heard, node = context.report.heard, context.node
         rows = {h.peer.node: frozenset(h.mutual) for h in heard if h.peer.node in up and not h.silent}
         rows[node] = frozenset(h.peer.node for h in heard if not h.silent and node in h.heard)
         written = {other: row for other in up if (row := context.view.hears(other)) is not None}
-        # What a suspected node wrote may be outdated, because the node may be dead. So no coordinator resigns in favour
-        # of a suspected node before that node has cleared the suspicion.
+        # A suspected node may be dead, so what it wrote may be stale. The coordinator does not resign in its favor
+        # before it has cleared the suspicion.
         written |= {n: frozenset() for n, known in context.view.up().items() if known.record.suspicion is not None}
         return remedy(node, up, rows, written)
 
     def take_over(self, context: StepContext, known: Known[CoordinatorRecord], why: str) -> None:
-        """Take over the coordinator's role with the next epoch (rule 12).
+        """Take over the coordinator role with the next epoch (rule 12).
 
-        Better connected nodes try to take over first, then nodes with lower numbers.
+        No lease has to expire first, because the previous coordinator has released the role or is down. Better
+        connected nodes try first, then nodes with lower numbers.
         """
         epoch, node = known.record.epoch, context.node
         if known.record.node == node and self.resigned_epoch == epoch:
@@ -113,10 +113,9 @@ class Handover:
 
     @staticmethod
     def _hand_over(context: StepContext, known: Known[CoordinatorRecord], successor: Known[MemberRecord]) -> None:
-        """Write the successor, in whose favour this node resigns, into the coordinator record.
+        """Write the successor into the coordinator record.
 
-        The successor may not hear this node, so it might never learn from a heartbeat that the coordinator's role is
-        free.
+        The successor may not hear this node, so it might never learn from a heartbeat that the role is free.
         """
         node = successor.record.node
         guards = (Unchanged(keys.COORDINATOR, known.revision), Unchanged(keys.member(node), successor.revision))
@@ -124,10 +123,10 @@ class Handover:
             context.note(12, "hand the role over", node)
 
     def _rank(self, context: StepContext, released: CoordinatorRecord) -> int:
-        """Return how many other nodes should try to take over the coordinator's role before this node tries."""
+        """Return how many other nodes should try to take over the coordinator role before this node does."""
         up = context.view.up()
-        # this node released the role, and its service is back; but if it resigned because of a cut, other nodes try
-        # first
+        # This node released the role and its daemon is back. If it resigned because of a partition, the others go
+        # first.
         if released.node == context.node:
             return len(up) if self.resigned_epoch == released.epoch and len(up) > 1 else 0
         heard = [h for h in context.report.heard if not h.silent]

@@ -1,8 +1,10 @@
-"""Suspect silent nodes, and declare them down when nothing can run on them any more (design §4 rules 5 to 8 and 10).
+"""Suspect silent nodes, and declare them down when nothing can run on them (design §4 rules 5 to 8 and 10).
 
-There is one `Suspicion` for each suspected peer in one incarnation. Each step finds out again, from the view and the
-sentinel's report, which stage the suspicion has reached. So a lost message or answer delays the next stage, but never
-causes a wrong stage.
+The sequence is: stop acknowledging the peer, record the suspicion, wait for the peer's lease to expire, declare it
+down. The first two steps close both ways to renew a lease, so that the wait has a known end.
+
+There is one `Suspicion` for each suspected incarnation. Each step derives the stage again from the view and the
+sentinel's report. So a lost message or response delays the next stage, but never causes a wrong one.
 
 `membership` decides whom to suspect: peers that are silent, that confirmed their end, or that are ordered to leave.
 `unacknowledged` returns the peers that the sentinel must not acknowledge.
@@ -28,21 +30,20 @@ from quorate.model.membership import MemberRecord, Proof, SuspicionRecord
 from quorate.model.records import Committed, Guard, Put, Unchanged
 
 QUIET_AFTER_CLEARING_WAITS = 1.0
-"""How long a peer that cleared a suspicion but stays silent does not count as silent, in declaration waits (rule 7).
+"""How long a silent peer is not suspected again after it cleared a suspicion, in declaration waits (rule 7).
 
-During this time, `connectivity` decides what to do about the peer. After this time, the peer counts as silent again,
-because it may have died. The peer may even have been dead when it seemed to clear the suspicion, because the write was
-executed late (simulation seed 376). So the time is not longer than `connectivity` needs.
-"""
+During this time, `connectivity` decides what to do about the peer. Afterwards it is suspected again, because it may
+have died. It may even have been dead when it seemed to clear the suspicion, because the write committed late
+(simulation seed 376). So the time is no longer than `connectivity` needs."""
 
 FIRST_CANDIDATES = 2
-"""So many nodes act at once against a silent coordinator. One would do, but it can have a fault, too."""
+"""The number of nodes that act immediately against a silent coordinator. One would do, but it may be faulty too."""
 
 
 def turn_s(context: StepContext, coordinator: int) -> float:
-    """Return how long this node leaves the writes about a silent coordinator to others (decision 0269).
+    """Return how long this node leaves the writes about a silent coordinator to other nodes (decision 0269).
 
-    Only one of these writes can succeed, and each of them costs time when the database has least of it.
+    Only one of these writes can succeed, and each adds load when the store can least afford it.
     """
     heard = {one.peer.node for one in context.report.heard if one.up and not one.silent} - {coordinator}
     if (paces := context.paces) is not None:  # nodes at other sites may notice the silence later
@@ -58,17 +59,15 @@ class Suspicion(MutableState):
     must_leave: bool = False
     """True if the peer must leave the cluster even if it is alive."""
     silent_since: float | None = None
-    """When the peer gave its last known sign of life; None if the peer is not suspected because of silence."""
+    """When the peer was last known to be alive; None if it is not suspected because of silence."""
     began_at: float = 0.0
     order_serial: int = 0
-    """Serial of the service's first order that forbids the sentinel to acknowledge the peer."""
+    """Serial of the daemon's first order that forbids the sentinel to acknowledge the peer."""
     written_revision: int = 0
-    """Revision of the peer's member record with the suspicion that began the declaration wait (rule 7).
-
-    The revision is 0 if no suspicion is recorded.
-    """
+    """Revision of the peer's member record with the suspicion that began the wait; 0 if none is recorded. A later
+    revision voids the wait, because the peer may have cleared the suspicion and renewed its lease (rule 7)."""
     wait_began_at: float = 0.0
-    """When the database confirmed that the suspicion is recorded; 0.0 if no suspicion is recorded."""
+    """When the store confirmed that the suspicion is recorded; 0.0 if no suspicion is recorded."""
     adopting: int = 0
     """Revision of another node's suspicion that this node uses as its own; 0 if this node records a new suspicion."""
     declaration_sent: bool = False
@@ -83,21 +82,21 @@ class Suspicions:
     def __init__(self) -> None:
         self.by_peer: dict[Peer, Suspicion] = {}
         self.cleared_at: dict[Peer, float] = {}
-        """For each peer that cleared a suspicion but is still not heard: when it cleared the suspicion."""
+        """For each peer that cleared a suspicion but is still silent: when it cleared the suspicion."""
         self._written_count = 0
 
-    # ---------------------------------------------------------------- questions
+    # ---------------------------------------------------------------- queries
 
     def unacknowledged(self) -> frozenset[Peer]:
         """Return the peers whose heartbeats the sentinel must not acknowledge."""
         return frozenset(self.by_peer)
 
     def unsettled(self) -> tuple[Unsettled, ...]:
-        """Return the transactions that declare a node down and may still be executed (rule 8)."""
+        """Return the transactions that declare a node down and may still commit (rule 8)."""
         return tuple(one.unsettled for one in self.by_peer.values() if one.unsettled is not None)
 
     def silent_but_alive(self, now: float, context: StepContext, *, suspicions: int = 0) -> frozenset[Peer]:
-        """Return the peers that cleared a suspicion through the database and are still not heard.
+        """Return the peers that cleared a suspicion through the store and are still silent.
 
         A peer is returned from `suspicions` suspicion times after it cleared the suspicion, until
         `QUIET_AFTER_CLEARING_WAITS` declaration waits have passed.
@@ -112,14 +111,14 @@ class Suspicions:
     # ---------------------------------------------------------------- steps
 
     def adopt(self, unsettled: Unsettled) -> None:
-        """Take over a transaction of unknown outcome, which the sentinel kept when the former service ended."""
+        """Take over a transaction with an unknown outcome, which the sentinel kept when the previous daemon exited."""
         suspicion = Suspicion(unsettled.peer, declaration_sent=True, unsettled=unsettled)
         self.by_peer.setdefault(unsettled.peer, suspicion)
 
     def begin_epoch(self, epoch: int, context: StepContext) -> None:
-        """Drop the suspicions of former epochs, because they and their waits prove nothing in the new epoch.
+        """Drop the suspicions of previous epochs, because they and their waits prove nothing in the new epoch.
 
-        Transactions of former epochs that declare a node down can never be executed.
+        Declarations of previous epochs are guarded by their epoch, so they can no longer commit.
         """
         for peer, suspicion in list(self.by_peer.items()):
             if suspicion.unsettled is not None and suspicion.unsettled.epoch < epoch:
@@ -144,8 +143,8 @@ class Suspicions:
     def forget_heard(self, context: StepContext, silent: frozenset[Peer]) -> None:
         """Drop the suspicions about peers that were heard again, are recorded as down, or have a new incarnation.
 
-        A peer stays suspected if the transaction that declares it down was sent before the peer was heard again (rule
-        6).
+        A peer stays suspected if the transaction that declares it down was already sent. That transaction may still
+        commit, and an acknowledgement would let the peer run groups that then start elsewhere (rules 6 and 8).
         """
         for peer in list(self.cleared_at):
             if peer not in silent and context.heard(peer) is not None:
@@ -170,7 +169,7 @@ class Suspicions:
         return context.view.is_past(unsettled.guarded_key, unsettled.guarded_revision)
 
     def note_order(self, serial: int, context: StepContext) -> None:
-        """Record that the order with the number `serial` is the first that forbids acknowledging the new suspects."""
+        """Record `serial` as the first order that forbids acknowledging the new suspects."""
         for suspicion in self.by_peer.values():
             if suspicion.order_serial == 0:
                 suspicion.order_serial = serial
@@ -192,18 +191,22 @@ class Suspicions:
         self, suspicion: Suspicion, known: Known[MemberRecord], context: StepContext, *, takeover: bool
     ) -> None:
         peer = suspicion.peer
+        # Write nothing until the sentinel confirms that it has stopped acknowledging the peer. A later acknowledgement
+        # would give the peer a lease that outlasts the wait (rule 5).
         if not context.sentinel_follows(suspicion.order_serial):
-            return  # the sentinel has not confirmed that it stopped acknowledging (rule 5)
+            return
         attestation = attestation_of(known.record)
         confirmed = attestation is not None and attestation.kind == "confirmed"
         suspended = not confirmed and self._limit_reached(suspicion, context)
+        # No wait is needed: the peer's sentinel confirms that nothing runs, and never renews this incarnation (rule
+        # 10).
         if context.has_confirmed_end(peer) and not suspended:
             context.note(10, "ended", peer.node)
             self._declare_down(suspicion, known, context, "ended", takeover=takeover)
             return
         if attestation is not None and not suspended:
-            # The record that holds this statement guards the transaction that declares the node down. If the node is
-            # alive and clears the suspicion in time, the transaction is void.
+            # A fence device or an operator says that the node is off, so no wait is needed (rule 10). The record with
+            # this attestation guards the declaration, which fails if the node is alive and clears the suspicion first.
             context.note(10, attestation.kind, peer.node)
             self._declare_down(suspicion, known, context, attestation.kind, takeover=takeover)
             return
@@ -222,6 +225,8 @@ class Suspicions:
             else:
                 self._record(suspicion, known, context)
             return
+        # The peer requested its last renewal before the wait began. So after (L + G)(1 + ρ)/(1 − ρ), its lease has
+        # expired and its resources are stopped or frozen, even with the worst clock drift (rule 7).
         due = suspicion.wait_began_at + context.wait_s(known.record)
         if context.now < due:
             context.due(due)
@@ -234,8 +239,8 @@ class Suspicions:
     def _limit_reached(self, suspicion: Suspicion, context: StepContext) -> bool:
         """Return True if the cluster declared so many nodes down recently that an operator must confirm the next one.
 
-        A node that is back and asks to be admitted may always be declared down. Transactions that declare nodes down
-        and are on their way count as executed.
+        Many failures in a short time often have a common cause, which further failovers could spread. A node that is
+        back and asks to be admitted may always be declared down. Declarations in flight count as committed.
         """
         left = context.view.expulsions_left
         if left is None or suspicion.peer.node in context.view.joins:
@@ -288,7 +293,7 @@ class Suspicions:
         peer = suspicion.peer
         ended_in_silence = proof == "ended" and suspicion.silent_since is not None
         silent_s = context.now - (suspicion.silent_since or 0.0) if ended_in_silence else 0.0
-        # The peer's join request can come after the proof, or after a long wait for the database.
+        # The peer's join request can come after the proof, or after a long wait for the store.
         times = (context.stop_time(peer.node), context.common_stop_time() if proof == "ended" else 0.0)
         down = MemberRecord(
             node=peer.node,
@@ -300,6 +305,8 @@ class Suspicions:
             at_s=context.wall_s,
             stopped_at_s=min(filter(None, times), default=context.wall_s - silent_s),
         )
+        # The declaration must fail if the peer has cleared the suspicion, or if there is a new coordinator. In both
+        # cases the peer may have a new lease (rule 7).
         guards: tuple[Guard, ...] = (
             Unchanged(keys.COORDINATOR, coordinator.revision),
             Unchanged(keys.member(peer.node), known.revision),
@@ -327,10 +334,10 @@ class Suspicions:
         *,
         takeover: bool,
     ) -> None:
-        """Settle a transaction of unknown outcome that declares a node down (rule 8).
+        """Settle a declaration with an unknown outcome (rule 8).
 
-        Repeat the transaction if the node is still lost. If the node is not lost any more, make the transaction void by
-        changing the record that guards the transaction.
+        The store may still commit it, so the peer gets no acknowledgement until it is settled. Repeat the transaction
+        if the node is still lost. Otherwise cancel it, by rewriting the record that guards it.
         """
         unsettled = suspicion.unsettled
         if unsettled is None or known is None or purposes.DeclareDown(suspicion.peer.node) in context.busy:
@@ -351,12 +358,12 @@ class Suspicions:
                 return
         context.note(8, "consume declaration", suspicion.peer.node)
         record = known.record
-        if not lost:  # the suspicion of a lost node stays: without it, others would believe that the node is alive
+        if not lost:  # keep the suspicion of a lost node, or others would believe that it is alive
             record = replace(record, suspicion=None)
         guards = (Unchanged(keys.member(record.node), known.revision),)
         context.commit(purposes.SettleDeclaration(suspicion.peer.node), guards, (put_member(record),))
 
-    # ---------------------------------------------------------------- answers
+    # ---------------------------------------------------------------- responses
 
     def answered(
         self,
@@ -374,15 +381,19 @@ class Suspicions:
                         if result.succeeded:
                             self._recorded(suspicion, result, now)
                     else:
-                        # the transaction was executed, or it was refused because its guard can never be met again: in
-                        # both cases the outcome is known
+                        # The transaction committed, or its guard failed and can never hold again. Either way, the
+                        # outcome is known.
                         suspicion.unsettled, suspicion.declaration_sent = None, False
                         suspicion.written_revision, suspicion.wait_began_at = 0, 0.0
                 case _:
-                    pass  # even if this transaction was not executed, an earlier one may still be executed
+                    pass  # even if this transaction did not commit, an earlier one still may
 
     @staticmethod
     def _recorded(suspicion: Suspicion, result: Committed, now: float) -> None:
-        """Start the wait before the peer is declared down: the database has recorded the suspicion (rules 5 and 7)."""
+        """Start the wait before the peer is declared down, now that the store has confirmed the suspicion.
+
+        An earlier start is unsafe: until the suspicion is recorded, the peer can renew its lease by reading its record
+        (rules 5 and 7).
+        """
         suspicion.wait_began_at = now
         suspicion.written_revision = suspicion.adopting or result.position.revision

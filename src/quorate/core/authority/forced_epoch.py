@@ -1,6 +1,6 @@
-"""Notice that quorum was forced on another node, from the epoch in its heartbeats (decisions 0033 and 0279).
+"""Detect from the epoch in a node's heartbeats that quorum was forced there (decisions 0033 and 0279).
 
-Each forced quorum begins a new *timeline* of the cluster database. The upper digits of the epoch name it.
+Each forced quorum begins a new *timeline* of the cluster database. The upper digits of the epoch identify it.
 """
 
 from __future__ import annotations
@@ -21,24 +21,24 @@ def timeline_of(epoch: int) -> int:
 
 
 def forced_epoch(epoch: int, wall_s: float) -> int:
-    """Return the first epoch of a new timeline. If two nodes are forced without contact, the later one wins."""
+    """Return the first epoch of a new timeline. If quorum is forced on two isolated nodes, the later one wins."""
     return max(timeline_of(epoch) + 1, int(wall_s)) * EPOCHS_PER_TIMELINE
 
 
 def on_newer_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
-    """Return the nodes whose database has replaced the one with this epoch. An unknown epoch is 0."""
+    """Return the peers whose store has superseded the one with this epoch. An unknown epoch is 0."""
     return [one for one in heard if epoch and not one.silent and timeline_of(one.epoch) > timeline_of(epoch)]
 
 
 def on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
-    """Return the nodes that still use a database which the one with this epoch has replaced."""
+    """Return the peers that still use a store which the one with this epoch has superseded."""
     return [one for one in heard if one.epoch and not one.silent and timeline_of(one.epoch) < timeline_of(epoch)]
 
 
 def is_abandoned(epoch: int, heard: Iterable[Heard]) -> bool:
-    """Return True if a replica with this epoch is from a database that a forced quorum has replaced.
+    """Return True if a cache with this epoch comes from a store that a forced quorum has superseded.
 
-    Both databases use the same revisions for different changes, so no watch can bring such a replica up to date. An
-    empty replica has the epoch 0.
+    Both stores use the same revisions for different changes, so no watch can bring such a cache up to date. An empty
+    cache has epoch 0.
     """
     return epoch > 0 and any(one.acting and not one.silent and one.epoch > epoch + EPOCH_STEP // 2 for one in heard)

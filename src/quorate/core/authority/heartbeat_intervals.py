@@ -2,10 +2,9 @@
 
 The sentinel loads this module, so it uses the standard library only.
 
-Nodes of different sites are *cross_site*, even if they share a network. Nodes of one site that share no network are
-*cross_subnet*. Nodes of one site that share a network are *same_subnet*. A network is one subnet, so two nodes with the
-same network name are in the same subnet. Both nodes of a pair see the same two records, so they calculate the same
-interval and suspicion time. No setting of a pair changes the lease time L or the ending time G.
+Nodes at different sites are *cross_site*, even if they share a network. Nodes at one site are *same_subnet* if they
+share a network (a network is one subnet), and *cross_subnet* otherwise. Both nodes of a pair see the same two records,
+so they calculate the same values. No setting of a pair changes the lease time L or the stop time G.
 """
 
 from __future__ import annotations
@@ -22,20 +21,19 @@ REACHES: Final[tuple[Reach, ...]] = ("same_subnet", "cross_subnet", "cross_site"
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatSettings:
-    """Holds the heartbeat settings of a cluster for each kind of connection between nodes; 0 means not set."""
+    """A cluster's heartbeat settings for each kind of connection between nodes; 0 means not set."""
 
     profile: str = "default"
     delays_ms: Mapping[Reach, int] = field(default_factory=dict)
     thresholds: Mapping[Reach, int] = field(default_factory=dict)
     lease_ms: int = 0
     settled_profile: str = ""
-    """The former profile, as long as the change to `profile` is not finished."""
+    """The previous profile, while the change to `profile` is in progress."""
 
     def timings(self, reach: Reach = "same_subnet") -> Timings:
         """Return the heartbeat timings between two nodes whose kind of connection is `reach`.
 
-        If a value is not set for connections across subnets or sites, the value within a subnet is used. If the value
-        within a subnet is not set either, the value of the profile is used.
+        An unset cross-subnet or cross-site value falls back to the same-subnet value, and then to the profile.
         """
         delay_ms = self.delays_ms.get(reach, 0) or self.delays_ms.get("same_subnet", 0)
         threshold = self.thresholds.get(reach, 0) or self.thresholds.get("same_subnet", 0)
@@ -46,7 +44,7 @@ class HeartbeatSettings:
 
 @dataclass(frozen=True, slots=True)
 class NodeLocation:
-    """Says where a node is: its site, and the networks over which it talks to its peers."""
+    """A node's site, and the networks on which it talks to its peers."""
 
     site: str = ""
     networks: Collection[str] = ()
@@ -54,9 +52,9 @@ class NodeLocation:
 
 @dataclass(frozen=True, slots=True)
 class Paces:
-    """Holds the heartbeat interval and suspicion time between one node and each peer.
+    """The heartbeat interval and suspicion time between one node and each peer.
 
-    `base` is used for peers that are not in `by_node`.
+    `base` applies to peers that are not in `by_node`.
     """
 
     base: Pace
@@ -78,10 +76,7 @@ class Paces:
 
 
 def reach_of(one: NodeLocation, other: NodeLocation) -> Reach:
-    """Return the kind of connection between two nodes.
-
-    Names of sites and networks are compared without regard to case.
-    """
+    """Return the kind of connection between two nodes. Site and network names are case-insensitive."""
     if one.site.casefold() != other.site.casefold():
         return "cross_site"
     shared = {name.casefold() for name in one.networks} & {name.casefold() for name in other.networks}
@@ -104,7 +99,7 @@ def paces_of(settings: HeartbeatSettings, node: int, locations: Mapping[int, Nod
 def between(former: Paces, wanted: Paces) -> Paces:
     """Return the shorter heartbeat interval and the longer suspicion time for each pair of nodes.
 
-    The nodes use these values while they learn of a change.
+    The nodes use these values while a change propagates, so that none suspects a peer that still uses the other values.
     """
     nodes = former.by_node.keys() | wanted.by_node.keys()
     return Paces(former.base.mildest(wanted.base), {node: former.of(node).mildest(wanted.of(node)) for node in nodes})
@@ -113,9 +108,9 @@ def between(former: Paces, wanted: Paces) -> Paces:
 def routed(own: Mapping[str, str], peer: Mapping[str, str]) -> dict[str, str]:
     """Return, for each network of this node, the address of a peer that shares no network with this node.
 
-    The result is empty if the two nodes share a network. The networks of both nodes are sorted and taken in pairs. So
-    both nodes choose the same paths, and an answer comes back to the address that sent the heartbeat. If one node has
-    more networks than the other, its last networks carry no heartbeats to the other node.
+    The result is empty if the two nodes share a network. The networks of both nodes are sorted and paired, so both
+    choose the same paths, and a reply comes back to the address that sent the heartbeat. If one node has more networks,
+    its last ones carry no heartbeats to the other.
     """
     if own.keys() & peer.keys():
         return {}

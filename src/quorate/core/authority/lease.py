@@ -1,14 +1,15 @@
 """Decide in the sentinel whether this node may run resources, act as coordinator, and acknowledge a peer.
 
-The rules in this module are those of design §4. Every proof of authority is valid until an end time, which is counted
-from the moment when its request was sent (rule 1). Only an order, or the end of all resources, can shorten a lease.
-When the lease expires, the sentinel freezes the groups that allow it and ends the others. An ordinary renewal lets the
-frozen groups go on (rule 15). If nothing is frozen any more, the sentinel confirms to the other nodes that nothing
-runs, and never renews the lease of that incarnation again (rule 10).
+The rules are those of design §4. Every renewal counts from when its request was sent, not from the response. So a
+delayed response cannot extend the lease beyond the time for which other nodes wait (rule 1). A lease is shortened only
+when it is revoked to stop all resources.
 
-The caller reports answered reads and writes of the database (`Renewal`), the service's orders (`Order`) and messages of
-other sentinels (`Heartbeat`, `Acknowledgement`). The methods of `Lease` return effects, which the caller must carry
-out.
+When the lease expires, the sentinel freezes the groups that allow it and stops the others (self-fencing). An ordinary
+renewal resumes the frozen groups (rule 15). Once nothing is frozen, the sentinel confirms to the other nodes that
+nothing runs. They then take over without waiting, so that incarnation must never get a lease again (rule 10).
+
+The caller passes in responses from the store (`Renewal`), the daemon's orders (`Order`) and messages from other
+sentinels (`Heartbeat`, `Acknowledgement`). The methods of `Lease` return effects, which the caller must execute.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ EXPIRED: Final = "the lease expired"
 
 @dataclass(frozen=True, slots=True)
 class EndAll:
-    """Effect: end every resource of the incarnation now, then call `all_ended`."""
+    """Effect: stop every resource of the incarnation now, then call `all_ended`."""
 
     incarnation: str
     reason: str
@@ -36,22 +37,22 @@ class EndAll:
 class LeaseMoved:
     """Effect: resources may run until `until` (boot time).
 
-    The caller writes this end time to the lease page, the address guard and the watchdog.
+    The caller writes this expiry time to the lease page, the address guard and the watchdog.
     """
 
     incarnation: str
     until: float
     ending_s: float
-    """The time G in which resources must end after `until`."""
+    """The time G within which resources must stop after `until`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Suspend:
-    """Effect: freeze these groups, end all other resources, then call `settled`.
+    """Effect: freeze these groups, stop all other resources, then call `settled`.
 
-    Frozen resource hosts cannot end anything. So the kernel must kill the caller if it has not given all orders at
-    `by`. If the hosts are frozen later than `freeze_by`, they may have begun to end their resources. The caller must
-    then end the incarnation.
+    Frozen resource hosts cannot stop anything. So the kernel must kill the caller if it has not issued all commands by
+    the time `by`. If the hosts are frozen after `freeze_by`, they may have begun to stop their resources. The caller
+    must then end the incarnation.
     """
 
     groups: frozenset[str]
@@ -61,21 +62,21 @@ class Suspend:
 
 @dataclass(frozen=True, slots=True)
 class KeepOnly:
-    """Effect: kill all frozen groups but these without thawing them, then call `settled`."""
+    """Effect: kill all frozen groups except these, without thawing them, then call `settled`."""
 
     groups: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True)
 class Resume:
-    """Effect: let the frozen groups go on. The kernel must kill the caller if it has not thawed them at `by`."""
+    """Effect: thaw the frozen groups. The kernel must kill the caller if it has not done so by the time `by`."""
 
     by: float
 
 
 @dataclass(frozen=True, slots=True)
 class ServiceHung:
-    """Effect: report that the service has made no progress for as long as the hang limit allows."""
+    """Effect: report that the daemon has made no progress within the hang timeout."""
 
     age_s: float
 
@@ -84,7 +85,7 @@ Effect = EndAll | LeaseMoved | Suspend | KeepOnly | Resume | ServiceHung
 
 
 class Phase(Enum):
-    """Says what an incarnation of this node may do.
+    """What an incarnation of this node may do.
 
     An incarnation goes through the phases in this order and can skip some. Only a suspension leads back.
     """
@@ -100,7 +101,7 @@ class Phase(Enum):
 
 @dataclass(frozen=True, slots=True)
 class LeaseState:
-    """Holds all that a new program of the sentinel must know about the node's authority.
+    """The lease state that the sentinel hands to its successor when it re-executes itself.
 
     The fields have the same meaning as those of `Lease`.
     """
@@ -115,71 +116,59 @@ class LeaseState:
 
 
 MAY_RUN: Final = (Phase.GRANTED, Phase.SUSPENDING, Phase.SUSPENDED, Phase.TERMINATING)
-"""The phases in which resources of the present incarnation can exist."""
+"""The phases in which resources of the current incarnation can exist."""
 REVOKED: Final = (Phase.NONE, Phase.TERMINATING, Phase.ENDED)
 """The phases in which no message can grant or renew a lease."""
 
 
 class Lease:
-    """Keeps the authority of one node, as its sentinel knows it. All times are seconds since the boot of this node."""
+    """The lease state machine of one node's sentinel. All times are seconds since this node booted."""
 
     def __init__(self, node: int, timings: Timings, now: float) -> None:
         self.node = node
         self.timings = timings
         self.order = Order(serial=0)
-        """The service's order that the sentinel follows now.
-
-        The order names a new incarnation only after the former one has ended.
-        """
+        """The daemon's order that is in effect. It names a new incarnation only after the previous one has ended."""
         self.lease_until = 0.0
-        """When the lease ends; 0.0 if the incarnation never had a lease.
-
-        The end of a lease only moves to later times, until all resources must end.
-        """
+        """When the lease expires; 0.0 if the incarnation never had a lease. It only increases, until the lease is
+        revoked."""
         self.ending_s = timings.ending_s
         """The time G that belongs to `lease_until`."""
         self.limits: Limits | None = None
-        """How long each group may stay suspended. None if this node must end all resources with its lease."""
+        """How long each group may stay suspended. None if all resources must stop when the lease expires."""
         self.suspension: Suspension | None = None
         self.lapsed_at = 0.0
         """When a lease last expired."""
         self.ended = ""
-        """The last incarnation whose resources have certainly all ended.
-
-        An ended incarnation never gets a lease again (rule 10).
-        """
+        """The last incarnation whose resources are all confirmed stopped. It never gets a lease again, because other
+        nodes take over its groups without waiting (rule 10)."""
         self.released_epoch = 0
-        """The latest epoch in which this node has given up the coordinator's role for good (rule 12)."""
+        """The latest epoch in which this node has given up the coordinator role. This is permanent, because another
+        node may take over without waiting (rule 12)."""
         self._ending = ""
-        """The incarnation whose resources are being ended, or an empty string.
-
-        An incarnation that is being ended never gets a lease again.
-        """
+        """The incarnation whose resources are being stopped, or an empty string. It never gets a lease again."""
         self._next_order: Order | None = None
-        """The newest order for another incarnation.
-
-        The sentinel follows this order when the present incarnation has ended.
-        """
+        """The newest order for another incarnation. It takes effect when the current incarnation has ended."""
         self._store_role_until = 0.0
-        """Until when the database has confirmed this node as coordinator of the present epoch; 0.0 if it has not."""
+        """Until when the store has confirmed this node as coordinator of the current epoch; 0.0 if it has not."""
         self._began_at = now
-        """When this program of the sentinel began to follow the present incarnation."""
+        """When this run of the sentinel began to serve the current incarnation."""
         self._acknowledged_at: dict[Peer, float] = {}
-        """For each peer: when this node sent the newest heartbeat that the peer acknowledged in the present epoch."""
+        """For each peer: when this node sent the newest heartbeat that the peer acknowledged in the current epoch."""
         self._all_acknowledged_at = 0.0
-        """The last result of `_acknowledged_by_all`, calculated for the order in `_calculated_for`."""
+        """The cached result of `_acknowledged_by_all`, for the order in `_calculated_for`."""
         self._calculated_for: Order | None = None
         """The order for which `_all_acknowledged_at` was calculated; None if it must be calculated again."""
         self._progress_at = now
-        """When the service last showed that it makes progress."""
+        """When the daemon last made progress."""
         self._hung = False
-        """True if `ServiceHung` was returned since the service last made progress."""
+        """True if `ServiceHung` was returned since the daemon last made progress."""
 
-    # ---------------------------------------------------------------- the present state
+    # ---------------------------------------------------------------- current state
 
     @property
     def phase(self) -> Phase:
-        """The phase of the present incarnation."""
+        """The phase of the current incarnation."""
         incarnation = self.order.incarnation
         if incarnation == "":
             return Phase.NONE
@@ -193,24 +182,28 @@ class Lease:
 
     @property
     def times(self) -> LeaseTimes:
-        """The times of each further renewal. An incarnation that is up has them from its member record (rule 17)."""
+        """The times for further renewals.
+
+        An incarnation that is up takes them from its member record, because other nodes wait for the recorded times
+        (rule 17).
+        """
         return self.order.lease_times or self.timings.lease_times
 
     @property
     def revoked(self) -> bool:
-        """True if no message can grant or renew a lease of the present incarnation (rule 10)."""
+        """True if no message can grant or renew a lease of the current incarnation (rule 10)."""
         return self.phase in REVOKED
 
     def valid(self, now: float) -> bool:
-        """Return True if resources of the present incarnation may run at `now` (rule 1)."""
+        """Return True if the lease is granted and unexpired at `now`, so that resources may run (rule 1)."""
         return now < self.lease_until and self.phase is Phase.GRANTED
 
     def safe(self, now: float) -> bool:
-        """Return True if nothing runs that may not run: the lease is valid, or no resource can run."""
+        """Return True if nothing runs without a lease: the lease is valid, or no resource can run."""
         return self.valid(now) or self.phase not in MAY_RUN or self.phase is Phase.SUSPENDED
 
     def goes_on(self, now: float) -> bool:
-        """Return True if the lease is valid, or if the resource hosts are frozen until it is valid again."""
+        """Return True if the lease is valid, or if the resource hosts are (about to be) frozen until it is renewed."""
         about_to_freeze = self.phase is Phase.GRANTED and self.limits is not None and now < self._freeze_by
         return self.valid(now) or about_to_freeze or self.suspension is not None
 
@@ -219,7 +212,11 @@ class Lease:
         return self.lease_until + FREEZING_FRACTION * self.ending_s
 
     def acting(self, now: float) -> bool:
-        """Return True if this node may act as coordinator at `now` (rule 4)."""
+        """Return True if this node may act as coordinator at `now` (rule 4).
+
+        The authority expires like a lease, so that a partitioned coordinator stops granting leases before it is
+        replaced.
+        """
         return self._has_role and now < self._role_until()
 
     def acknowledged_since(self, peer: Peer) -> float:
@@ -233,11 +230,15 @@ class Lease:
 
     @property
     def _role_released(self) -> bool:
-        """True if this node has given up the coordinator's role of the present epoch (rule 12)."""
+        """True if this node has given up the coordinator role of the current epoch (rule 12)."""
         return self.order.epoch <= self.released_epoch
 
     def _role_until(self) -> float:
-        """Return until when the database or the acknowledgements of all nodes let this node act as coordinator."""
+        """Return until when the store, or the acknowledgements of all nodes, let this node act as coordinator.
+
+        The acknowledgements keep the groups running during an outage of the store. They are safe, because a node stops
+        acknowledging the coordinator before it begins to replace it (rule 4).
+        """
         since = self._acknowledged_by_all()
         by_all = since + self.times.lease_s if since > 0.0 else 0.0
         return max(self._store_role_until, by_all)
@@ -245,8 +246,8 @@ class Lease:
     def _acknowledged_by_all(self) -> float:
         """Return since when every required node has acknowledged this node; 0.0 if acknowledgements do not count.
 
-        The result is kept until the order changes, or until the node with the oldest acknowledgement acknowledges
-        again. The result is kept because this function is called several times for every datagram.
+        This is called several times for every datagram. So the result is cached until the order changes, or until the
+        node with the oldest acknowledgement acknowledges again.
         """
         order = self.order
         if self._calculated_for is not order:
@@ -264,10 +265,10 @@ class Lease:
             due.append(self.lease_until)
         return min(due, default=None)
 
-    # ---------------------------------------------------------------- a new program of the sentinel
+    # ---------------------------------------------------------------- re-execution of the sentinel
 
     def state(self) -> LeaseState | None:
-        """Return what the next program of this sentinel must know. None while resources are frozen or being ended."""
+        """Return the state for the sentinel's successor. None while resources are frozen or being stopped."""
         if self._ending or self._next_order is not None or self.suspension is not None:
             return None
         return LeaseState(
@@ -281,7 +282,7 @@ class Lease:
         )
 
     def resume(self, state: LeaseState) -> None:
-        """Continue the lease of the sentinel's former program. No end time becomes later."""
+        """Restore the state from before the sentinel re-executed itself. No expiry time is extended."""
         self.order, self.lease_until, self.ending_s = state.order, state.lease_until, state.ending_s
         self.ended, self.released_epoch = state.ended, state.released_epoch
         self._store_role_until, self._acknowledged_at = state.store_role_until, dict(state.acknowledged_at)
@@ -290,15 +291,18 @@ class Lease:
     # ---------------------------------------------------------------- events
 
     def follow(self, order: Order, now: float) -> tuple[Effect, ...]:
-        """Follow an order of the service. A new incarnation begins only after the former incarnation has ended."""
+        """Apply an order of the daemon. A new incarnation begins only after the previous one has ended.
+
+        Other nodes take a new incarnation as proof that nothing of the previous one runs.
+        """
         self.progress(now)
         former = self.order.incarnation
         if order.incarnation == "" and former != "":
-            return ()  # a service that does not know this node's incarnation yet cannot give orders about it
+            return ()  # a daemon that does not know this node's incarnation yet cannot give orders about it
         if order.incarnation != former and self.phase in MAY_RUN:
             self._next_order = order
             return self._end("the service asks for a new incarnation", now)
-        # the sentinel learned this epoch from a coordinator's heartbeat; the service does not know it yet
+        # The sentinel learned a newer epoch from a coordinator's heartbeat, and the daemon does not know it yet.
         if order.epoch < self.order.epoch:
             order = self._as_of_epoch(order, self.order.epoch, self.order.coordinator, self.order.acknowledge)
         if order.incarnation != former:
@@ -317,7 +321,7 @@ class Lease:
         return self._renew_as_coordinator(now)
 
     def renew(self, renewal: Renewal, now: float) -> tuple[Effect, ...]:
-        """Renew the lease, because the database answered a request about this node's member record (rules 3 and 4)."""
+        """Renew the lease, because the store has confirmed this node's member record (rules 3 and 4)."""
         self.progress(now)
         if self.revoked or renewal.incarnation != self.order.incarnation or not self.order.up:
             return ()
@@ -327,11 +331,11 @@ class Lease:
         return self._extend(until, now)
 
     def learn_epoch(self, heartbeat: Heartbeat) -> None:
-        """Follow an acting coordinator of a later epoch although the service has not reported that epoch yet.
+        """Follow an acting coordinator of a later epoch, although the daemon has not reported that epoch yet.
 
-        The new coordinator must be able to renew this node's lease while this node's service hangs (rule 12). Following
-        the new coordinator is safe: a node that acts as coordinator has seen its epoch committed. So no transaction
-        that is guarded by an earlier epoch can be executed any more.
+        The new coordinator must be able to renew this node's lease while this node's daemon hangs (rule 12). This is
+        safe: an acting coordinator has seen its epoch committed, so no transaction that is guarded by an earlier epoch
+        can commit.
         """
         if heartbeat.acting and heartbeat.epoch > self.order.epoch and self.order.up and not self.revoked:
             sender = heartbeat.sender
@@ -354,11 +358,15 @@ class Lease:
         )
 
     def progress(self, now: float) -> None:
-        """Record that the service has made progress."""
+        """Record that the daemon has made progress."""
         self._progress_at, self._hung = now, False
 
     def acknowledge(self, heartbeat: Heartbeat, now: float) -> Acknowledgement | None:
-        """Return the acknowledgement of a heartbeat; None if this node must not acknowledge it (rules 2 and 4)."""
+        """Return the acknowledgement of a heartbeat; None if this node must not acknowledge it (rules 2 and 4).
+
+        An acknowledgement extends the sender's authority. A suspected peer gets none, or its lease could outlast the
+        wait.
+        """
         order = self.order
         sender = heartbeat.sender
         if heartbeat.epoch != order.epoch or sender not in order.acknowledge or not self._may_acknowledge(sender, now):
@@ -366,27 +374,30 @@ class Lease:
         return Acknowledgement(Peer(self.node, order.incarnation), sender, order.epoch, heartbeat.sent_at)
 
     def _may_acknowledge(self, sender: Peer, now: float) -> bool:
-        """Return True if this node may acknowledge heartbeats of the peer `sender` now.
+        """Return True if this node may acknowledge heartbeats of `sender` now.
 
-        The coordinator may acknowledge heartbeats while it has authority itself. All other nodes acknowledge only the
-        coordinator.
+        The coordinator does so only while it has authority itself, because otherwise it may have been replaced. All
+        other nodes acknowledge only the coordinator.
         """
         if self.order.coordinator == self.node:
             return self.acting(now)
         return sender.node == self.order.coordinator and not self.revoked
 
     def acknowledgement_in(self, heartbeat: Heartbeat, sent_at: float) -> Acknowledgement | None:
-        """Return the acknowledgement that a peer's heartbeat contains for our heartbeat that was sent at `sent_at`.
+        """Return the acknowledgement that a peer's heartbeat carries for our heartbeat sent at `sent_at`.
 
-        None if our heartbeat may name an earlier incarnation. The peer only acknowledges heartbeats of its own epoch,
-        and its heartbeat names this epoch.
+        Return None if our heartbeat may name an earlier incarnation. The peer only acknowledges heartbeats of its own
+        epoch, and its heartbeat names that epoch.
         """
         if sent_at <= self._began_at:
             return None
         return Acknowledgement(heartbeat.sender, Peer(self.node, self.order.incarnation), heartbeat.epoch, sent_at)
 
     def acknowledged(self, answer: Acknowledgement, now: float) -> tuple[Effect, ...]:
-        """Renew the lease, because a peer acknowledged one of our heartbeats."""
+        """Renew the lease, because a peer acknowledged one of our heartbeats.
+
+        The lease counts from when the heartbeat was sent, so a delayed acknowledgement gains no time (rules 1 and 2).
+        """
         order = self.order
         if (
             answer.to != Peer(self.node, order.incarnation)
@@ -406,9 +417,9 @@ class Lease:
         return ()
 
     def all_ended(self, incarnation: str, now: float) -> tuple[Effect, ...]:
-        """Record that all resources of `incarnation` have certainly ended.
+        """Record that all resources of `incarnation` are confirmed stopped.
 
-        From now on the sentinel confirms to other nodes that this incarnation has ended.
+        From now on, the sentinel tells the other nodes that this incarnation has ended.
         """
         self.ended = incarnation
         if self._ending == incarnation:
@@ -417,14 +428,18 @@ class Lease:
         return self.follow(following, now) if following is not None else ()
 
     def settled(self, frozen: frozenset[str], now: float) -> tuple[Effect, ...]:
-        """Record that the groups in `frozen` are certainly frozen, and that all other resources have ended."""
+        """Record that the groups in `frozen` are confirmed frozen, and that all other resources have stopped."""
         if self.suspension is None:
             return ()
         self.suspension = replace(self.suspension, groups=self.suspension.groups & frozen, settle_by=None)
         return self._check_suspension(self.suspension, now) or self._renew_as_coordinator(now)
 
     def tick(self, now: float) -> tuple[Effect, ...]:
-        """Check whether the lease has expired, and whether the service has made no progress for too long (rule 12)."""
+        """Check whether the lease has expired, and whether the daemon hangs.
+
+        A coordinator whose daemon hangs can fail over no group, so it releases the role. Its groups keep running (rule
+        12).
+        """
         effects: list[Effect] = []
         if self.phase is Phase.GRANTED and now >= self.lease_until:
             effects += self._expire(now)
@@ -439,12 +454,12 @@ class Lease:
         return tuple(effects)
 
     def release_role(self) -> None:
-        """Give up the coordinator's role of the present epoch for good, for example when the service stops."""
+        """Permanently give up the coordinator role of the current epoch, for example when the daemon stops."""
         if self.order.coordinator == self.node:
             self.released_epoch = max(self.released_epoch, self.order.epoch)
 
     def end(self, reason: str, now: float) -> tuple[Effect, ...]:
-        """End all resources of the present incarnation for good."""
+        """Revoke the lease of the current incarnation permanently, and stop all its resources."""
         return () if self.revoked else self._end(reason, now)
 
     # ---------------------------------------------------------------- internals
@@ -464,11 +479,14 @@ class Lease:
         return (moved, Resume(until)) if resumes else (moved,)
 
     def _may_resume(self, until: float, now: float) -> bool:
-        """Return True if all freezing and ending is finished, and the renewal leaves enough time to thaw."""
+        """Return True if all freezing and stopping is finished, and the renewal leaves enough time to thaw."""
         return self.phase is Phase.SUSPENDED and until - now >= self.times.lease_s / 2
 
     def _expire(self, now: float) -> tuple[Effect, ...]:
-        """Suspend the groups that allow it, unless the resource hosts may have begun to end them (rule 15)."""
+        """Suspend the groups that allow it, unless the resource hosts may have begun to stop them (rule 15).
+
+        The node cannot know whether another one takes over. Frozen groups are inactive, but can resume if none does.
+        """
         self.lapsed_at = self.lease_until
         if self.limits is not None and now < self._freeze_by:
             self.suspension = Suspension.begin(self.limits, self.lease_until, now)
@@ -477,7 +495,7 @@ class Lease:
         return (Suspend(self.suspension.groups, self._freeze_by, self.lease_until + ENDING_FRACTION * self.ending_s),)
 
     def _check_suspension(self, suspension: Suspension, now: float) -> tuple[Effect, ...]:
-        """End the groups that have reached their limit, and the incarnation if nothing is left."""
+        """Kill the groups that have reached their suspend limit, and end the incarnation if none is left."""
         if suspension.settle_by is not None and now >= suspension.settle_by:
             return self._end("something was neither frozen nor ended in time", now)
         kept = suspension.keeping(self.limits or {}, now)

@@ -1,6 +1,7 @@
-"""Choose a longer lease while only the database can renew it (design §4 rule 17, decision 0280).
+"""Choose a longer lease while only the store can renew it (design §4 rule 17, decision 0280).
 
-Acknowledgements of other nodes keep a lease alive while the service or etcd restarts. A node that is alone gets none.
+Acknowledgements from other nodes keep a lease alive while the daemon or etcd restarts. A node that is alone gets none,
+so with the usual lease such a restart would interrupt its groups.
 """
 
 from __future__ import annotations
@@ -12,31 +13,34 @@ from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import LeaseTimes
 
 ALONE_LEASE_S: Final = 5.0
-"""The shortest lease of a node that is alone. On a busy machine, a restart of etcd has taken 3.8 s."""
+"""The minimum lease of a node that is alone. On a busy machine, a restart of etcd has taken 3.8 s."""
 
 
 def depends_on_database(view: AuthorityView) -> bool:
-    """Return True if the acknowledgements of rule 4 cannot replace a database that restarts."""
+    """Return True if acknowledgements (rule 4) cannot keep the leases alive while etcd restarts."""
     up = view.up()
     return len(up) == 1 or not view.shuts_store_out(up)
 
 
 class LeaseAlone:
-    """Chooses the lease times that a node which is up should record."""
+    """Chooses the lease times that a node should record while it is up."""
 
     def __init__(self) -> None:
         self.members_restart = False
-        """True while the members of the database restart for new keys."""
+        """True while the etcd members restart for a key rotation."""
         self._alone_since: float | None = None
 
     def wanted(self, context: StepContext, usual: LeaseTimes) -> LeaseTimes:
-        """Return the `usual` times, or longer ones."""
+        """Return the `usual` times, or a longer lease if only the store can renew it."""
         if self._stays_alone(context) or (self.members_restart and depends_on_database(context.view)):
             return usual.longest(LeaseTimes(ALONE_LEASE_S, usual.ending_s))
         return usual
 
     def _stays_alone(self, context: StepContext) -> bool:
-        """Give a node that sends heartbeats time to join. Otherwise each cluster would start with the longer lease."""
+        """Return True if this node is up alone, and no other node is about to join.
+
+        A node that sends heartbeats gets time to join. Otherwise every cluster would start with the longer lease.
+        """
         if len(context.view.up()) > 1:
             self._alone_since = None
             return False

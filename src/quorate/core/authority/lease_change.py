@@ -1,7 +1,8 @@
 """Change the length of this node's lease while it runs resources (design §4 rule 17).
 
-Other nodes wait for the times in this node's member record. So the record must always have the longest times on which
-this node may rely: it grows before the lease does, and shrinks after the last long lease has expired.
+Other nodes wait for the times in this node's member record. If the lease were longer than recorded, they could take
+over groups that still run. So the record grows before the lease does, and shrinks only after the last long lease has
+expired.
 """
 
 from __future__ import annotations
@@ -26,16 +27,16 @@ from quorate.model.records import Committed, Put, Unchanged
 
 
 class LeaseChange:
-    """Brings the lease times of one incarnation to the wanted ones, step by step."""
+    """Changes the lease times of one incarnation, step by step."""
 
     def __init__(self, in_use: LeaseTimes) -> None:
         self.in_use = in_use
         """The times with which the sentinel must renew the lease from now on."""
         self._followed_at: float | None = None
-        """When this service first knew that the sentinel uses these times."""
+        """When this daemon first knew that the sentinel uses these times."""
 
     def step(self, context: StepContext, wanted: LeaseTimes, last_order: Order) -> None:
-        """Take the next step towards the `wanted` times. This node must be recorded as up."""
+        """Take the next step toward the `wanted` times. This node must be recorded as up."""
         me = context.view.members[context.node]
         recorded = times_of(me.record, self.in_use)
         if self.in_use.covers(wanted):
@@ -52,7 +53,7 @@ class LeaseChange:
             self._shorten(context, self._followed_at + recorded.declaration_wait_s)
 
     def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
-        """Record longer times. The record may have them already, but a write of shorter ones may still be executed."""
+        """Record longer times. Write even if the record has them, because a write of shorter ones may still commit."""
         if self._record(context, times):
             context.note(17, "record a longer lease", context.node)
 
@@ -70,7 +71,7 @@ class LeaseChange:
         return context.commit(purposes.RecordLeaseTimes(), guards, (put_member(with_times(me.record, times)),))
 
     def answered(self, request: Request, outcome: Outcome, incarnation: str) -> None:
-        """Use the times that the database has confirmed. No earlier write of this node can be executed any more."""
+        """Use the times that the store has confirmed. No earlier write of this node can commit any more."""
         match request, outcome:
             case CommitRequest(writes=(Put(value=value),)), Answered(result=Committed(succeeded=True)):
                 written = decode(value, MemberRecord)

@@ -1,9 +1,8 @@
-"""Keep this node in the cluster, and carry out its tasks about the other nodes (design §4).
+"""Keep this node in the cluster, and perform its tasks concerning the other nodes (design §4).
 
-`step` looks at the view (what the database says) and at the report (what the sentinel says). Each step looks at the
-present state, not at the last event. Each step asks for at most one database request of each purpose, and composes the
-complete order for the sentinel. `answered` processes the outcomes of the database requests. `Membership` also decides
-when the other modules of this package run.
+`step` is level-triggered: it acts on the current view (from the store) and report (from the sentinel), not on the last
+event. Each step asks for at most one store request per purpose, and builds the complete order for the sentinel.
+`answered` processes the outcomes of the requests. `Membership` also decides when the other modules of this package run.
 """
 
 from __future__ import annotations
@@ -42,21 +41,18 @@ from quorate.model.records import Absent, Put, Unchanged
 from quorate.model.versions import OWN_SOFTWARE
 
 HOST_WAIT_S = 5.0
-"""The longest time that a node waits for its resource host before it asks to be admitted.
-
-A node can also be admitted without a resource host.
-"""
+"""How long a node waits for its resource host before it asks to be admitted without one."""
 
 
 class Step(LocalValue):
-    """Holds what a step of `Membership` asks for: the complete order to the sentinel, and requests to the database."""
+    """The output of one `Membership` step: the complete order for the sentinel, and requests to the store."""
 
     order: Order
     requests: tuple[Request, ...]
     notes: tuple[Note, ...]
     deadline: float | None
     lease_margin_s: float | None = None
-    """If it is set, another step is due when less than this time is left of the lease."""
+    """If set, another step is due when less than this time is left of the lease."""
 
 
 class Membership:
@@ -77,19 +73,18 @@ class Membership:
         patience: type[Patience] = Patience,
         lease_change: type[LeaseChange] = LeaseChange,
     ) -> None:
-        """Create the membership of one node. The last six arguments are the classes that carry out the rules."""
+        """Create the membership of one node. The last six arguments are the classes that implement the rules."""
         self.node = node
         self.timings = timings
-        """The wanted lease time L and ending time G, and the slowest heartbeats that this node has with any peer."""
+        """The desired lease time L and stop time G, and the slowest heartbeats that this node has with any peer."""
         self.paces: Paces | None = None
-        """Heartbeat interval and suspicion time towards each other node; None if `timings` holds for all nodes."""
+        """Heartbeat interval and suspicion time for each peer; None if `timings` applies to all."""
         self.boot_id = boot_id
         self.wall_s = 0.0
-        """The wall time of the next step, in seconds. Member records contain it for people; no decision uses it."""
+        """The wall-clock time of the next step, in seconds. It is recorded for display only; no decision uses it."""
         self.incarnation = ""
         self.leaving = False
-        """Set `leaving` to True to leave cleanly: the node ends all its resources and records that it has ended
-        (*released*)."""
+        """Set to True to leave cleanly: the node stops all its resources and records the proof `released`."""
         self.left = False
         self.can_host = True
         """True if the resource host of this node is ready.
@@ -98,7 +93,7 @@ class Membership:
         healthy node.
         """
         self.software = OWN_SOFTWARE
-        """The software that this node runs, which the join request tells the coordinator."""
+        """The software that this node runs, as reported in its join request."""
         self.compatible = True
         """True if this node's software can read all records that the cluster's level allows.
 
@@ -112,7 +107,7 @@ class Membership:
         A node does not form the cluster before its links are up.
         """
         self._given_up = ""
-        """The incarnation that this node ends by its own decision, because a resource must stop but does not stop."""
+        """The incarnation that this node ends by its own decision, because one of its resources cannot be stopped."""
         self._incarnation_began_at = now
         self._stopped_at_s = 0.0
         """When this node lost its right to run resources, see `MemberRecord.stopped_at_s`. 0.0 while it is up."""
@@ -127,14 +122,14 @@ class Membership:
         self._lease_change = lease_change(timings.lease_times)
         self._order = Order(serial=0)
         self._proved_at = 0.0
-        """When the database last proved this node's authority."""
+        """When the store last proved this node's authority."""
         self._adopted = False
         self._epoch = 0
 
-    # ---------------------------------------------------------------- questions
+    # ---------------------------------------------------------------- queries
 
     def is_up(self, view: AuthorityView) -> bool:
-        """Return True if the database says that this incarnation of the node is up."""
+        """Return True if the store records this incarnation of the node as up."""
         me = view.members.get(self.node)
         return me is not None and me.record.state == "up" and me.record.incarnation == self.incarnation != ""
 
@@ -152,12 +147,12 @@ class Membership:
 
     @property
     def timings_in_use(self) -> Timings:
-        """The timings with the lease that this node has now. While L changes, they differ from `timings`."""
+        """The timings with this node's current lease. While L changes, they differ from `timings`."""
         return self.timings.with_lease(self._lease_change.in_use) if self.incarnation else self.timings
 
     @property
     def awaited(self) -> frozenset[int]:
-        """The silent nodes for which this node still waits after a silence of all networks (rule 16)."""
+        """The silent nodes that are not suspected yet, because links return late after an outage (rule 16)."""
         return self._patience.awaited
 
     @property
@@ -167,13 +162,13 @@ class Membership:
 
     @property
     def gives_up(self) -> bool:
-        """True if this node is ending its present incarnation and will come back with a new one."""
+        """True if this node is ending its current incarnation and will come back with a new one."""
         return self._given_up == self.incarnation != ""
 
     def give_up(self) -> bool:
-        """End all resources of this incarnation, confirm that they have ended, and begin a new incarnation.
+        """Stop all resources of this incarnation, confirm that they have stopped, and begin a new incarnation.
 
-        Return True if this node was not giving up this incarnation already.
+        Return False if this node was already giving up this incarnation.
         """
         new = not self.gives_up
         self._given_up = self.incarnation
@@ -184,14 +179,13 @@ class Membership:
     def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]) -> Step:
         """Decide what this node does now for its membership.
 
-        `busy` are the purposes of the database requests that are under way.
+        `busy` are the purposes of the store requests in flight.
         """
-        if not self._adopted:  # no order is given before it is known what a former service left
+        if not self._adopted:  # send no new order until the previous daemon's state is known
             return Step(self._order, (), (), None)
         if view.position.revision == 0 and not self.leaving:
-            # This service has read nothing from the database yet, so the orders of the former service stay in force. An
-            # order that is made from an empty view would take the lease from a healthy node if the database has a
-            # fault, too.
+            # This daemon has read nothing from the store yet, so the previous daemon's order stays in effect. An order
+            # built from an empty view would take the lease from a healthy node if the store is down, too.
             return Step(self._order, (), (), None)
         context = StepContext(self.node, self.timings_in_use, now, view, report, self.incarnation, busy)
         context.paces, context.wall_s, context.stopped_at_s = self.paces, self.wall_s, self._stopped_at_s
@@ -226,8 +220,9 @@ class Membership:
         return Step(order, tuple(context.requests), tuple(context.notes), deadline, context.lease_margin_s)
 
     def adopt(self, report: Report) -> None:
-        """Take over the incarnation and the transactions of unknown outcome from a former service (rule 8).
+        """Take over the incarnation and the unsettled transactions from the previous daemon (rule 8).
 
+        They may still commit, so the nodes that they concern must stay unacknowledged across a restart of the daemon.
         Only the sentinel's first report names them. Pass it when it arrives: the first step may see a newer report.
         """
         former = report.order
@@ -261,7 +256,7 @@ class Membership:
         suspicion = me.record.suspicion if me is not None and self.is_up(view) else None
         must_leave = suspicion is not None and suspicion.must_leave
         if me is not None and self.is_up(view) and self._keeps_others_from_forming(context, me):
-            self.give_up()  # a sentinel that has stood still can report an expired lease before it has revoked it
+            self.give_up()  # after a stall, a sentinel can report an expired lease that it has not revoked yet
             if self._order.end_all and context.sentinel_follows(self._order.serial):
                 self._write_own_end(context, me, "lease_over")
         if self.leaving or must_leave or (self.gives_up and self.is_up(view)):
@@ -277,9 +272,10 @@ class Membership:
             self._ask_to_join(context)  # an evicted node neither asks to be admitted nor forms
 
     def _keeps_others_from_forming(self, context: StepContext, me: Known[MemberRecord]) -> bool:
-        """Return True if this node must declare itself down, because it is ending and no coordinator does (rule 13).
+        """Return True if this node must declare itself down, so that a joining node can form the cluster (rule 13).
 
-        It waits as long as another node would, counted from the real end of its lease.
+        This node cannot stop its resources and there is no coordinator, so it would stay recorded as up and block the
+        others. It waits as long as another node would, counted from the real expiry of its lease.
         """
         view, report = context.view, context.report
         if not report.is_ending or report.incarnation != self.incarnation or view.expulsions_left == 0:
@@ -290,7 +286,7 @@ class Membership:
         return bool(joining) and has_waited and not any(one.acting for one in heard)
 
     def _lease_end(self, context: StepContext) -> float:
-        """Return when the lease of the ended incarnation was over, or when this service began, as wall time."""
+        """Return, as wall-clock time, when the ended incarnation's lease expired, or else when this daemon started."""
         return context.wall_s - max(0.0, context.now - (context.report.lease_until or self._incarnation_began_at))
 
     def _begin_incarnation(self, context: StepContext) -> None:
@@ -341,7 +337,7 @@ class Membership:
                 software=self.software,
             )
             request = with_times(request, self._lease_change.in_use)
-            # Without the guard, a repeated request could arrive after the admission, and would stay for ever.
+            # Without the guard, a repeated request could arrive after the admission, and would never be deleted.
             known, key = view.members.get(self.node), keys.member(self.node)
             not_admitted = Absent(key) if known is None else Unchanged(key, known.revision)
             context.commit(purposes.Join(), (not_admitted,), (Put(keys.join(self.node), encode(request)),))
@@ -351,10 +347,10 @@ class Membership:
         elif self.may_form:
             formation.reset(context.now)  # the wait for a coordinator begins when this node can hear one
 
-    # ---------------------------------------------------------------- tasks about other nodes
+    # ---------------------------------------------------------------- tasks concerning other nodes
 
     def _lead(self, context: StepContext, silent: frozenset[Peer]) -> None:
-        """Do the coordinator's tasks: watch all nodes, admit nodes, and resolve cuts."""
+        """Do the coordinator's tasks: monitor all nodes, admit nodes, and resolve partitions."""
         view = context.view
         self._duties.suspicions.forget_heard(context, silent)
         quiet = self._duties.suspicions.silent_but_alive(context.now, context)
@@ -373,10 +369,7 @@ class Membership:
         self._duties.admissions.step(context)
 
     def _follow(self, context: StepContext, silent: frozenset[Peer]) -> None:
-        """Watch the coordinator, and take over its role if it is lost.
-
-        Only the coordinator does not watch itself.
-        """
+        """Monitor the coordinator, and take over its role if it is lost or has released the role."""
         known = context.view.coordinator
         if known is None:
             return
@@ -398,13 +391,10 @@ class Membership:
             self._duties.suspicions.start(peer, context)
         self._duties.suspicions.advance(context, silent, takeover=True)
 
-    # ---------------------------------------------------------------- answers
+    # ---------------------------------------------------------------- responses
 
     def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        """Process the outcome of a database request.
-
-        Return the proof of authority that the answer contains, or None.
-        """
+        """Process the outcome of a store request. Return the lease renewal that the response proves, or None."""
         purpose = request.purpose
         assert isinstance(purpose, purposes.MembershipPurpose)
         if isinstance(outcome, Answered):

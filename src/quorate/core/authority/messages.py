@@ -1,8 +1,8 @@
-"""Define the messages between service and sentinel, and between the sentinels of different nodes.
+"""Define the messages between daemon and sentinel, and between the sentinels of different nodes.
 
-An `Order` contains everything that the service wants from the sentinel, and can be repeated. The sentinel reports the
-serial of the order that it follows. So if a message is lost or late, the next message replaces it. The messages contain
-only plain values, to keep the sentinel small.
+An `Order` is the daemon's complete desired state for the sentinel, and is idempotent. The sentinel reports the serial
+of the order in effect. So if a message is lost or late, the next one replaces it. The messages contain only plain
+values, to keep the sentinel small.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from quorate.model.quorum.member_log import MemberLog
 
 
 class Peer(NamedTuple):
-    """Names a node in one of its incarnations. An incarnation is never used again.
+    """A node in one of its incarnations. An incarnation is never reused.
 
-    `Peer` is a named tuple, because it is the key of every look-up that is made for each datagram.
+    `Peer` is a named tuple for speed: it is the key of every lookup for each datagram.
     """
 
     node: int
@@ -27,10 +27,10 @@ class Peer(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Unsettled:
-    """A transaction whose outcome is unknown and that may still be executed (rule 8).
+    """An in-doubt transaction: its outcome is unknown, and the store may still commit it (rule 8).
 
-    The sentinel keeps a copy of this record, because the record must outlive the service. `guarded_revision` is the
-    revision of the guarded key. When the guarded key changes, the transaction can no longer be executed.
+    The sentinel keeps a copy, because the transaction can outlive the daemon that sent it. `guarded_revision` is the
+    revision of the guarded key. Once that key changes, the transaction can no longer commit.
     """
 
     kind: str  # "declaration" | "admission" | "takeover"
@@ -42,37 +42,36 @@ class Unsettled:
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """Tells the sentinel, in one message, everything that the service wants from it."""
+    """The complete desired state that the daemon sends to its sentinel."""
 
     serial: int
     incarnation: str = ""
     """This node's incarnation; empty before the first join."""
     up: bool = False
-    """True if the database says that this incarnation is up.
-
-    The sentinel grants a lease only to an incarnation that is up.
-    """
+    """True if the store records this incarnation as up. Only such an incarnation gets a lease."""
     epoch: int = 0
     coordinator: int = 0
     acknowledge: tuple[Peer, ...] = ()
-    """Peers whose heartbeats the sentinel may acknowledge: they are up and not suspected (rules 2, 5, 8)."""
+    """Peers that the sentinel may acknowledge: up and not suspected. Acknowledging another peer could extend a lease
+    for whose expiry this node is waiting (rules 2, 5, 8)."""
     admitting: tuple[Peer, ...] = ()
     """Nodes that are being admitted: they get this node's heartbeats and are asked to acknowledge them (rule 11)."""
     required: tuple[Peer, ...] = ()
-    """Peers that must acknowledge the coordinator while the database is silent: all nodes that are or may be up (rule
-    4)."""
+    """Peers that must acknowledge the coordinator while the store is unavailable. These are all nodes that are or
+    may be up, because any of them could take over the role (rule 4)."""
     votes_block: bool = False
-    """True if no majority of the database exists without a node that is up (rule 4)."""
+    """True if every majority of the voters contains a node that is up. Only then can acknowledgements replace the
+    store (rule 4)."""
     watched: tuple[Peer, ...] = ()
     """Peers that this node suspects if they are silent."""
     members: tuple[Peer, ...] = ()
-    """All other nodes that are up, each with the incarnation that the database records."""
+    """All other nodes that are up, each with the incarnation that the store records."""
     unsettled: tuple[Unsettled, ...] = ()
     release_role: bool = False
-    """True if the sentinel must give up the coordinator's role of `epoch`, for example on a clean stop (rule 12)."""
+    """True if the sentinel must give up the coordinator role of `epoch`, for example on a clean stop (rule 12)."""
     end_all: bool = False
-    """True if the sentinel must end every resource of this incarnation and confirm that they have ended (rules 3 and
-    10)."""
+    """True if the sentinel must stop every resource of this incarnation and confirm it, so that other nodes can take
+    over without waiting (rules 3 and 10)."""
     lease_times: LeaseTimes | None = None
     """The times that the member record of this incarnation allows (rule 17); None before the first join."""
     may_rest: tuple[Peer, ...] = ()
@@ -80,26 +79,26 @@ class Order:
 
 
 class GroupLimit(NamedTuple):
-    """Says how long a group may stay suspended, and which resources it has."""
+    """How long a group may stay suspended, and which resources it has."""
 
     group: str
     limit_s: float
-    """0.0 if the group must end with the lease."""
+    """0.0 if the group must stop when the lease expires."""
     resources: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class SuspendLimits:
-    """Tells the sentinel all groups that may run on this node (rule 15). Everything else ends with the lease."""
+    """The suspend limits of all groups that may run on this node (rule 15). Anything else stops at lease expiry."""
 
     groups: tuple[GroupLimit, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Renewal:
-    """Tells the sentinel that an answered database request proves this node's authority from `since` on.
+    """Tells the sentinel that a response from the store proves this node's authority from `since` on.
 
-    `since` is the time when the database request was sent (rule 1).
+    `since` is when the request was sent, because the record may have changed before the response arrived (rule 1).
     """
 
     incarnation: str
@@ -123,28 +122,25 @@ class Heartbeat(NamedTuple):
     mutual: tuple[int, ...] = ()
     """Nodes that the sender hears and that report that they hear the sender."""
     ended: str = ""
-    """The sender's incarnation whose resources have all ended.
-
-    An ended incarnation never gets a lease again (rule 10).
-    """
+    """The sender's incarnation whose resources have all stopped. It never gets a lease again, so it can be declared
+    down without waiting (rule 10)."""
     released_epoch: int = 0
-    """The sender has given up the coordinator's role of this epoch and of all earlier epochs (rule 12)."""
+    """The last epoch whose coordinator role the sender has given up, so that another node may take over (rule 12)."""
     service_age_ms: int = 0
     boot_id: str = ""
     log: MemberLog | None = None
-    """The log of the sender's database member; None if the sender has no member, or has not read the log yet."""
+    """The Raft log of the sender's etcd member; None if the sender has no member, or has not read the log yet."""
     log_in_use: bool = False
-    """True if the sender's database member runs and votes with the log in `log`."""
+    """True if the sender's etcd member runs and votes with the log in `log`."""
     log_led: bool = False
-    """True if the sender's database member follows a leader, so that a majority of the voters works with this
-    member."""
+    """True if the sender's etcd member follows a leader, and so is part of a majority."""
     suspended: bool = False
-    """True if the sender has lost its lease, and keeps its incarnation (rule 15)."""
+    """True if the sender has lost its lease, but keeps its incarnation and may resume its frozen groups (rule 15)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Acknowledgement:
-    """The answer to one heartbeat. `sent_at` is copied from that heartbeat."""
+    """The reply to one heartbeat. `sent_at` is copied from that heartbeat."""
 
     sender: Peer
     to: Peer
@@ -153,7 +149,7 @@ class Acknowledgement:
 
 
 class Heard(NamedTuple):
-    """Holds what a sentinel knows of one peer from the peer's heartbeats."""
+    """What a sentinel knows about one peer from its heartbeats."""
 
     peer: Peer
     epoch: int
@@ -172,9 +168,9 @@ class Heard(NamedTuple):
     log_in_use: bool = False
     log_led: bool = False
     seen_log: MemberLog | None = None
-    """The newest log of this node's database member that the peer has seen, in any incarnation."""
+    """The newest log of this node's etcd member that the peer has seen, in any incarnation."""
     refuses: bool = False
-    """True if the peer takes another machine for this node, because one of the two machines runs a copy of the other's
+    """True if the peer takes another machine for this node, because one of the two runs on a clone of the other's
     disk."""
     suspended: bool = False
     at: float = 0.0
@@ -186,10 +182,11 @@ _LASTING = attrgetter(*(name for name in Heard._fields if name not in {"log", "s
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """Tells the service everything that the sentinel knows, on every change and once in every heartbeat interval."""
+    """The sentinel's complete state, sent to the daemon on every change and once per heartbeat interval."""
 
     serial: int
-    """Serial of the order that the sentinel follows. Everything that this order forbids has stopped (rule 5)."""
+    """Serial of the order in effect. The acknowledgements that it forbids have stopped, so the daemon may now record
+    its suspicions (rule 5)."""
     now: float
     incarnation: str
     lease_until: float
@@ -198,27 +195,27 @@ class Report:
     acting: bool
     heard: tuple[Heard, ...] = ()
     silent: tuple[Peer, ...] = ()
-    """Watched peers that this node has not heard for the suspicion time."""
+    """Monitored peers that this node has not heard for the suspicion time."""
     unsettled: tuple[Unsettled, ...] = field(default=())
     watchdog_s: float = 0.0
-    """Time-out of the armed watchdog, in seconds; 0.0 if no watchdog is armed."""
+    """Timeout of the armed watchdog, in seconds; 0.0 if no watchdog is armed."""
     order: Order | None = None
-    """The order that the sentinel follows. Only the first report to a newly connected service contains it."""
+    """The order in effect. Only the first report to a newly connected daemon contains it."""
     lapsed_at: float = 0.0
     """When a lease of this node last expired; 0.0 if that has never happened."""
     stalled_at: float = 0.0
     stalled_s: float = 0.0
-    """When the sentinel last ran again after it had stood still for half a lease or longer, and for how long it had."""
+    """The sentinel's last stall of half a lease or longer: when it ended, and how long it lasted."""
     suspended: tuple[str, ...] | None = None
     """The ids of the groups that are frozen; None if the node is not suspended (rule 15)."""
 
     @property
     def is_ending(self) -> bool:
-        """True if the lease is over for good, and the sentinel cannot confirm yet that all resources have ended."""
+        """True if the lease is permanently lost, and not all resources are confirmed stopped yet."""
         return 0.0 < self.lease_until <= self.now and self.suspended is None and self.ended != self.incarnation
 
     def lasting(self) -> tuple[object, ...]:
-        """Return everything except the times, and the log positions, which change with each write of the database."""
+        """Return the fields that rarely change: all but the times and the Raft log positions."""
         return (
             *(self.serial, self.incarnation, self.ended, self.released_epoch, self.acting, self.silent),
             *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.stalled_at, self.suspended),

@@ -1,7 +1,7 @@
-"""Wait for nodes whose links return late after a silence of all networks (design §4 rule 16).
+"""Delay the suspicion of nodes whose links return late after an outage of all networks (design §4 rule 16).
 
-When a switch has restarted, its ports return one after the other. The first nodes with a majority would take over the
-groups of the last ones, which are only suspended and would go on a moment later.
+After a switch restarts, its ports come up one by one. The first nodes with a majority would take over the groups of the
+last ones, which are only suspended and would resume a moment later.
 
 No proof depends on this module: it only delays suspicions.
 """
@@ -15,15 +15,15 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import StepContext, attestation_of, peer_of
 
 LONGEST_PAUSE_S: Final = 10.0
-"""The longest time for which a node waits for another one after a silence, in seconds."""
+"""The maximum time that a node waits for another one after a network outage, in seconds."""
 ADMISSION_READ_S: Final = 5.0
-"""The time in which a node that works has read its own admission, in seconds."""
+"""The time within which a healthy node reads its own admission, in seconds."""
 SUSPENDED_SUSPICIONS: Final = 2
-"""A node that is heard but stays suspended counts as silent after this number of suspicion times.
+"""A node that is heard but stays suspended counts as silent after this many suspicion times.
 
-A coordinator that works renews the lease of such a node with its first acknowledgement. The same time
-applies to a node that has lost its lease for good, and does not finish ending its resources.
-"""
+A working coordinator would have renewed its lease with the first acknowledgement. The same time applies to a node
+that has permanently lost its lease and does not finish stopping its resources. Otherwise their groups would never
+fail over."""
 
 
 class Patience:
@@ -35,19 +35,19 @@ class Patience:
         self._lapsed_at = 0.0
         """When the last lease of this node expired."""
         self._back_at: float | None = None
-        """When this node had a lease or the database again; None if it still has neither."""
+        """When this node regained a lease or access to the store; None if it still has neither."""
         self._missed: dict[int, str] = {}
-        """The nodes that were silent since the lease expired, each with the id of its boot."""
+        """The nodes that were silent since the lease expired, each with its boot id."""
         self._paused = False
         self._until: dict[Peer, float] = {}
-        """When the pause for each peer ends. The entry stays until the peer works again, so it gets only one pause."""
+        """When the delay for each peer ends. The entry stays until the peer works again, so it gets only one delay."""
         self._suspended_since: dict[Peer, float] = {}
         self._revoked_since: dict[Peer, float] = {}
         self._seen_up: set[Peer] | None = None
-        """The peers that were heard as up, or were admitted before this service started."""
+        """The peers that were heard as up, or were admitted before this daemon started."""
 
     def silent(self, context: StepContext) -> frozenset[Peer]:
-        """Return the watched peers that count as silent now. Call this function in every step."""
+        """Return the monitored peers that count as silent now. Call this in every step."""
         report, now = context.report, context.now
         self._follow_own_lapse(context)
         suspended = [one.peer for one in report.heard if one.suspended and not one.silent]
@@ -89,12 +89,12 @@ class Patience:
                 context.due(due)
 
     def _follow_own_lapse(self, context: StepContext) -> None:
-        """Begin the pause if this node has got its majority back because other nodes are heard again.
+        """Begin the delay if this node has regained its majority because other nodes are heard again.
 
-        If a witness or the quorum storage has replaced a silent node, nobody is heard again, and nobody waits.
+        If a witness or the quorum storage has replaced a silent node, no peer is heard again, and there is no delay.
         """
         report, now = context.report, context.now
-        # The ports of a switch return late whatever the lease is. So a long lease counts like that of the profile.
+        # How late the ports of a switch return does not depend on the lease. So a long lease counts as the profile's.
         surplus_s = max(0.0, context.timings.lease_s - context.timings.profile_lease_s)
         lease_until, lapsed_at = report.lease_until - surplus_s, report.lapsed_at
         if surplus_s:
@@ -110,7 +110,7 @@ class Patience:
             if now >= lease_until and (asked is None or asked.record.incarnation != context.incarnation):
                 return
             self._back_at = now
-        # The database can answer a moment before the first heartbeat arrives.
+        # The store can respond a moment before the first heartbeat arrives.
         if now - self._back_at > context.timings.suspicion_s:
             return
         if any(not one.silent and self._missed.get(one.peer.node) == one.boot_id for one in newest):
@@ -132,5 +132,5 @@ class Patience:
 
 
 def _newest(heard: tuple[Heard, ...]) -> list[Heard]:
-    """Return what is known of the incarnation of each node that was heard last."""
+    """Return, for each node, the entry of the incarnation that was heard last."""
     return list({one.peer.node: one for one in sorted(heard, key=lambda one: one.at)}.values())

@@ -1,6 +1,6 @@
-"""Define the purposes for which the service sends a request to the database. The rules are those of design §4.
+"""Define the purposes of the daemon's requests to the store. The rules are those of design §4.
 
-The purpose decides who gets the outcome. Of requests with equal purposes, only one is under way at a time.
+The purpose routes the outcome to its handler. At most one request per purpose is in flight.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ class Join(LocalValue):
 
 
 class WriteOwnEnd(LocalValue):
-    """Records that this node's incarnation has ended (rules 3 and 10)."""
+    """Records this node's own incarnation as down, so that its groups can start elsewhere (rules 3 and 10)."""
 
 
 class RenewLease(LocalValue):
@@ -22,11 +22,11 @@ class RenewLease(LocalValue):
 
 
 class ClearSuspicion(LocalValue):
-    """Removes the suspicion against this node (rule 3)."""
+    """Removes the suspicion against this node, which proves that it is alive (rule 3)."""
 
 
 class RecordLeaseTimes(LocalValue):
-    """Writes the lease time and the ending time of this node into its member record (rule 17)."""
+    """Writes this node's lease time and stop time to its member record, for others to wait on (rule 17)."""
 
 
 class TakeOver(LocalValue):
@@ -46,7 +46,7 @@ class DeclareDown(LocalValue):
 
 
 class SettleDeclaration(LocalValue):
-    """Makes a declaration of unknown outcome void (rule 8)."""
+    """Cancels a declaration with an unknown outcome, so that it cannot commit late (rule 8)."""
 
     node: int
 
@@ -58,13 +58,13 @@ class Admit(LocalValue):
 
 
 class WithdrawAdmission(LocalValue):
-    """Makes an admission of unknown outcome void (rule 8)."""
+    """Cancels an admission with an unknown outcome, so that it cannot commit late (rule 8)."""
 
     node: int
 
 
 class SuspectBeforeForming(LocalValue):
-    """Records the suspicion against the former coordinator, before this node forms the cluster (rule 13)."""
+    """Records the suspicion against the previous coordinator, before this node forms the cluster (rule 13)."""
 
     incarnation: str
 
@@ -74,7 +74,7 @@ class Form(LocalValue):
 
 
 class SettleForming(LocalValue):
-    """Makes a forming transaction of unknown outcome void (rule 8)."""
+    """Cancels a forming transaction with an unknown outcome, so that it cannot commit late (rule 8)."""
 
 
 MembershipPurpose = (
@@ -119,7 +119,7 @@ class ReportReplica(LocalValue):
 
 
 class ReportNode(LocalValue):
-    """Reports a fact about this node."""
+    """Writes a status record of this node."""
 
     kind: FactKind
 

@@ -1,8 +1,8 @@
-"""Renew this node's own authority through the database (design §4 rules 3 and 4).
+"""Renew this node's own authority through the store (design §4 rules 3 and 4).
 
-This module decides when the node must read the database because acknowledgements are missing. The module also clears
-the suspicion that this node has failed, adopts the records of each answer (rule 9), and says what an answer proves. The
-sentinel keeps the lease itself (`lease`).
+If acknowledgements are missing, the node reads its member record, so that a fault of the coordinator or of the
+heartbeats stops no healthy group. This module also clears a suspicion against this node, applies the records in each
+response (rule 9), and says what a response proves. The sentinel keeps the lease itself (`lease`).
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from quorate.model.records import Committed, Delete, Put, Snapshot, Unchanged
 
 
 def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
-    """Renew the lease through the database if acknowledgements are missing or this node is suspected (rule 3).
+    """Renew the lease through the store if acknowledgements are missing or this node is suspected (rule 3).
 
-    `proved_at` is the time when the database last proved this node's authority.
+    `proved_at` is when the store last proved this node's authority.
     """
     me = context.view.members[context.node]
     suspicion = me.record.suspicion
     if suspicion is not None and suspicion.must_leave:
         return
     if suspicion is not None and context.now - context.report.now >= context.suspicion_s(suspicion.author):
-        # This node's sentinel does not work, so it cannot use a proof from the service. If the service cleared the
-        # suspicion all the same, other nodes would take over later: 2 s and more with a stopped sentinel.
+        # This node's sentinel is not running, so it cannot use a renewal. If the daemon cleared the suspicion anyway,
+        # it would only delay the takeover: by 2 s and more with a stopped sentinel.
         return
     if suspicion is not None:
         guards = (Unchanged(keys.member(context.node), me.revision),)
@@ -42,10 +42,10 @@ def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
     report = context.report
     context.lease_margin_s = timings.renew_margin_s
     if report.lease_until - report.now >= timings.renew_margin_s and (report.acting or not leads):
-        return  # the sentinel reports at once when acknowledgements are missing
+        return  # the sentinel reports immediately when acknowledgements are missing
     context.due(context.now + timings.heartbeat_s / 2)
     if report.now < proved_at:
-        return  # the sentinel has not reported yet what it has made of the last proof
+        return  # the sentinel has not reported the effect of the last renewal yet
     if context.read(purposes.RenewLease(), (keys.member(context.node), keys.COORDINATOR)):
         context.note(4 if leads else 3, "renew by reading", context.node)
 
@@ -55,7 +55,10 @@ def _unsuspected(record: MemberRecord) -> MemberRecord:
 
 
 def adopt(request: Request, result: Snapshot | Committed, view: AuthorityView) -> None:
-    """Adopt the records that a database answer contains into the view, unless the view has newer ones (rule 9)."""
+    """Apply the records in a store response to the view.
+
+    Newer records in the view stay, so that a late response cannot bring back an older state (rule 9).
+    """
     if isinstance(result, Snapshot):
         for item in result.items:
             view.note(item.key, item.value, item.mod_revision)
@@ -72,10 +75,10 @@ def adopt(request: Request, result: Snapshot | Committed, view: AuthorityView) -
 
 
 def proof(node: int, incarnation: str, request: Request, outcome: Answered) -> Renewal | None:
-    """Return the authority that an answer to `RenewLease` or `ClearSuspicion` proves; None if it proves nothing.
+    """Return the renewal that a response to `RenewLease` or `ClearSuspicion` proves, or None.
 
-    The proof counts from the time when the request was sent. `ClearSuspicion` proves the incarnation whose record it
-    wrote, which need not be the present incarnation.
+    The renewal counts from when the request was sent, because a suspicion may have been recorded before the response
+    arrived. `ClearSuspicion` proves the incarnation whose record it wrote, which need not be the current one.
     """
     key = keys.member(node)
     match outcome.result:

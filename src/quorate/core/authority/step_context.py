@@ -1,7 +1,7 @@
-"""Define the context of one step of `Membership`: the inputs, requests and notes of the step.
+"""Define the context of one `Membership` step: its inputs, its store requests and its log notes.
 
-All modules of `core.authority` that a step uses share one `StepContext`. This module also defines the requests to the
-database, their outcomes, and the notes that say which rule was applied.
+All modules of `core.authority` that take part in a step share one `StepContext`. This module also defines the requests
+to the store, their outcomes, and the notes that say which rule was applied.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ Timed = TypeVar("Timed", MemberRecord, JoinRequest)
 
 
 class ReadRequest(LocalValue):
-    """Asks the database for the newest values of some keys. Only one request of each purpose is under way at a time."""
+    """A linearizable read of some keys. At most one request per purpose is in flight."""
 
     purpose: Purpose
     keys: tuple[str, ...]
 
 
 class CommitRequest(LocalValue):
-    """Asks the database to execute writes if all guards are met."""
+    """A transaction: the store applies the writes if all guards hold."""
 
     purpose: Purpose
     guards: tuple[Guard, ...]
@@ -40,25 +40,25 @@ Request = ReadRequest | CommitRequest
 
 
 class Answered(LocalValue):
-    """Outcome of a request: the database answered."""
+    """Outcome of a request: the store responded."""
 
     sent_at: float
     result: Snapshot | Committed
 
 
 class NotExecuted(LocalValue):
-    """Outcome of a request: the database has certainly not executed it."""
+    """Outcome of a request: the store has certainly not executed it."""
 
 
 class Unknown(LocalValue):
-    """Outcome of a request: the database may have executed it, or may still execute it (rule 8)."""
+    """Outcome of a request: the store may have executed it, or may still do so after the timeout (rule 8)."""
 
 
 Outcome = Answered | NotExecuted | Unknown
 
 
 class Note(LocalValue):
-    """Records that a rule of design §4 was applied: its number, the branch, the node concerned, and a short detail."""
+    """A log entry for an applied rule of design §4: its number, the branch, the node concerned, and a short detail."""
 
     rule: int
     branch: str
@@ -80,36 +80,25 @@ class StepContext(MutableState):
     notes: list[Note] = []
     deadlines: list[float] = []
     lease_margin_s: float | None = None
-    """If it is set, another step is due as soon as the sentinel reports that less than this time is left of the lease.
-    """
+    """If set, another step is due as soon as the sentinel reports that less than this time is left of the lease."""
     confirmed_ends: frozenset[tuple[int, str]] | None = None
-    """Incarnations of nodes that have ended, as the sentinels of these nodes confirm; None until a caller asks for
-    them."""
+    """The incarnations that their own sentinels confirm as ended; None until first used."""
     wall_s: float = 0.0
-    """The wall time in seconds, which is only written for people."""
+    """The wall-clock time in seconds, recorded for display only."""
     stopped_at_s: float = 0.0
     """When this node lost its right to run resources, see `MemberRecord.stopped_at_s`. 0.0 while it is up."""
     paces: Paces | None = None
-    """Heartbeat interval and suspicion time towards each other node; None if `timings` holds for all nodes.
-
-    `timings` contains the slowest values of all nodes.
-    """
+    """Heartbeat interval and suspicion time for each peer; None if `timings`, the slowest values, apply to all."""
 
     def commit(self, purpose: MembershipPurpose, guards: tuple[Guard, ...], writes: tuple[Write, ...]) -> bool:
-        """Ask for a transaction, unless one with this purpose is under way.
-
-        Return True if the transaction was asked for.
-        """
+        """Request a transaction, unless one with this purpose is in flight. Return True if it was requested."""
         if purpose in self.busy or any(request.purpose == purpose for request in self.requests):
             return False
         self.requests.append(CommitRequest(purpose, guards, writes))
         return True
 
     def read(self, purpose: MembershipPurpose, wanted: tuple[str, ...]) -> bool:
-        """Ask for a read of the database, unless one with this purpose is under way.
-
-        Return True if the read was asked for.
-        """
+        """Request a read, unless one with this purpose is in flight. Return True if it was requested."""
         if purpose in self.busy:
             return False
         self.requests.append(ReadRequest(purpose, wanted))
@@ -128,38 +117,44 @@ class StepContext(MutableState):
         return self.timings if self.paces is None else self.timings.at(self.paces.of(node))
 
     def wait_s(self, record: MemberRecord) -> float:
-        """Return how long the node of `record` must be suspected before it is declared down (rules 7 and 17)."""
+        """Return how long the node of `record` must be suspected before it is declared down.
+
+        The times come from that record, because the node's lease may be longer than this node's (rules 7 and 17).
+        """
         return times_of(record, self.timings.lease_times).declaration_wait_s
 
     def due(self, when: float) -> None:
-        """Ask for another step at the time `when`."""
+        """Schedule another step at the time `when`."""
         self.deadlines.append(when)
 
     def heard(self, peer: Peer) -> Heard | None:
-        """Return what the sentinel knows of the node and incarnation `peer`."""
+        """Return what the sentinel knows about `peer` from its heartbeats, or None."""
         return next((heard for heard in self.report.heard if heard.peer == peer), None)
 
     def sentinel_follows(self, order_serial: int) -> bool:
         """Return True if the sentinel has confirmed the order `order_serial` or a later one.
 
-        The serial 0 means that no order was given yet.
+        Serial 0 means that no order was sent yet.
         """
         return 0 < order_serial <= self.report.serial
 
     def has_confirmed_end(self, peer: Peer) -> bool:
-        """Return True if the peer's sentinel confirms that all resources of this incarnation have ended (rule 10)."""
+        """Return True if the peer's sentinel confirms that all resources of this incarnation have stopped.
+
+        The peer can then be declared down without waiting for its lease to expire (rule 10).
+        """
         if peer.node == self.node:
             return self.report.ended == peer.incarnation
-        if self.confirmed_ends is None:  # the confirmed ends are collected once in a step, and used for every peer
+        if self.confirmed_ends is None:  # computed once per step, for all peers
             self.confirmed_ends = frozenset(
                 (h.peer.node, h.ended) for h in self.report.heard if h.ended and not h.silent
             )
         return (peer.node, peer.incarnation) in self.confirmed_ends
 
     def stop_time(self, node: int) -> float:
-        """Return when `node` lost its right to run resources, as its join request says. Return 0.0 if it has none.
+        """Return when `node` lost its right to run resources, according to its join request; 0.0 without one.
 
-        The result is a wall time in seconds on the clock of this node, which is only written for people.
+        The result is a wall-clock time in seconds on this node's clock, recorded for display only.
         """
         asked = self.view.joins.get(node)
         if asked is None or not asked.record.stopped_at_s:
@@ -169,10 +164,10 @@ class StepContext(MutableState):
         return self.wall_s - waited_s - (asked.record.at_s - asked.record.stopped_at_s)
 
     def common_stop_time(self) -> float:
-        """Return when the whole cluster lost its leases, if this node has just formed it again. Otherwise return 0.0.
+        """Return when the whole cluster lost its leases, if this node has just formed it again; otherwise 0.0.
 
-        This node was still recorded as up, so no coordinator has worked since the end of its lease. The result is a
-        wall time like that of `stop_time`.
+        This node was still recorded as up, so no coordinator has worked since its lease expired. The result is a
+        wall-clock time, as for `stop_time`.
         """
         coordinator, own = self.view.coordinator, self.view.members.get(self.node)
         if coordinator is None or own is None or not coordinator.record.machine_kept_running:
@@ -181,26 +176,27 @@ class StepContext(MutableState):
         return own.record.stopped_at_s if coordinator.record.node == self.node and is_recent else 0.0
 
     def own_guard(self) -> tuple[Guard, ...]:
-        """Return the guard that makes a write void if this node's member record changes.
+        """Return the guard that makes a transaction fail if this node's member record changes.
 
-        The result is empty if the view has no member record of this node.
+        A late write then cannot commit after this node was suspected or declared down (rule 14). The result is empty if
+        the view has no member record of this node.
         """
         me = self.view.members.get(self.node)
         return (Unchanged(keys.member(self.node), me.revision),) if me else ()
 
 
 def attestation_of(record: MemberRecord) -> Attestation | None:
-    """Return the report of a fence device or a person that the node is off; None if the node is not suspected."""
+    """Return the attestation of a fence device or an operator that the suspected node is off, or None."""
     return record.suspicion.attestation if record.state == "up" and record.suspicion is not None else None
 
 
 def times_of(record: MemberRecord, otherwise: LeaseTimes) -> LeaseTimes:
-    """Return the longest times on which the node of `record` may rely; `otherwise` if the record names none."""
+    """Return the longest lease times on which the node of `record` may rely; `otherwise` if it records none."""
     return LeaseTimes(record.lease_ms / 1000, record.ending_ms / 1000) if record.lease_ms else otherwise
 
 
 def with_times(record: Timed, times: LeaseTimes) -> Timed:
-    """Return the record with these times."""
+    """Return the record with these lease times."""
     return replace(record, lease_ms=round(times.lease_s * 1000), ending_ms=round(times.ending_s * 1000))
 
 

@@ -1,7 +1,7 @@
-"""Keep which groups a node without a lease has frozen, and until when they may stay frozen (design §4 rule 15).
+"""Track which groups a node without a lease has frozen, and how long they may stay so (design §4 rule 15).
 
-`lease` decides when a suspension begins and ends. The sentinel loads this module, so this module uses only Python's
-standard library.
+Freezing lets groups survive a network outage without a restart, if no other node takes them over. `lease` decides when
+a suspension begins and ends. The sentinel loads this module, so it uses the standard library only.
 """
 
 from __future__ import annotations
@@ -11,17 +11,16 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 IDLE_LIMIT_S: Final = 60.0
-"""How long a node without any group keeps its incarnation after the end of its lease, in seconds.
+"""How long a node without any group keeps its incarnation after its lease has expired, in seconds.
 
-With its incarnation, the node can still acknowledge the coordinator. So the others resume without the database (rule
-4).
-"""
+With its incarnation, the node can still acknowledge the coordinator, so that the others can resume without the store
+(rule 4)."""
 SETTLING_LIMIT_S: Final = 2.0
-"""Seconds in which the kernel must report that everything is frozen or has ended. Otherwise the incarnation ends.
+"""Seconds in which the kernel must report that everything is frozen or dead. Otherwise the incarnation ends.
 
-This time may be longer than G. From the order to freeze on, a process runs no code of its own, as after SIGKILL. But
-the kernel reports it only when the process has left its system call, and a database can wait long for its disk.
-"""
+This time may be longer than G. Once the freeze is requested, a process runs no code of its own, as after SIGKILL.
+But the kernel reports this only when the process has left its system call, and a database can wait long for its
+disk."""
 
 Limits = Mapping[str, float]
 """For each group that may run on a node: how long it may stay suspended, in seconds. 0.0 means never."""
@@ -32,22 +31,25 @@ class Suspension:
     """The state of a node that has lost its lease and keeps its incarnation. Times are seconds since boot."""
 
     since: float
-    """The end of the lease."""
+    """When the lease expired."""
     groups: frozenset[str]
-    """The groups that are frozen. All other groups have ended, or are being ended."""
+    """The groups that are frozen. All other groups have stopped, or are being stopped."""
     is_idle: bool
     """True if the node had no group at all."""
     settle_by: float | None
-    """When the freezing and ending must be finished; None if it is finished."""
+    """The deadline for freezing and stopping; None if both are finished."""
 
     @staticmethod
     def begin(limits: Limits, since: float, now: float) -> Suspension | None:
-        """Return the suspension of a node with these groups. Return None if none of its groups allows one."""
+        """Return the suspension of a node with these groups.
+
+        Return None if it has groups and none allows suspension.
+        """
         groups = frozenset(group for group, limit_s in limits.items() if limit_s > 0.0)
         return Suspension(since, groups, not limits, now + SETTLING_LIMIT_S) if groups or not limits else None
 
     def deadline(self, limits: Limits) -> float:
-        """Return when the next group, or the whole incarnation, must end."""
+        """Return when the next group must be killed, or the whole incarnation must end."""
         first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_LIMIT_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 
@@ -56,7 +58,7 @@ class Suspension:
         return frozenset(group for group in self.groups if now < self.since + limits.get(group, 0.0))
 
     def reduced_to(self, groups: frozenset[str], now: float) -> Suspension:
-        """Return the suspension in which all groups but these are being ended."""
+        """Return the suspension in which all groups except these are being killed."""
         return replace(self, groups=groups, settle_by=self.settle_by or now + SETTLING_LIMIT_S)
 
     def is_over(self, now: float) -> bool:

@@ -1,8 +1,8 @@
-"""Define the timings of a cluster, and every value that is calculated from them, with its formula (design §4).
+"""Define the timings of a cluster, and every value derived from them, with its formula (design §4).
 
-All values in this module are seconds. People see the timings in milliseconds (`docs/reference/timings.md`). Every pair
-of nodes may have its own heartbeat interval and suspicion time S. The lease time L and the ending time G differ between
-nodes only while they are being changed (rule 17).
+All values in this module are seconds. Users see milliseconds (`docs/reference/timings.md`). Every pair of nodes may
+have its own heartbeat interval and suspicion time S. The lease time L, and the time G for stopping resources, differ
+between nodes only while they are being changed (rule 17).
 """
 
 from __future__ import annotations
@@ -11,18 +11,18 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 CLOCK_RATE_BOUND = 0.01
-"""ρ: the largest error of a clock's rate that the proofs allow for."""
+"""ρ: the maximum clock drift (relative error of a clock's rate) that the proofs allow for."""
 FREEZING_FRACTION = 0.25
-"""The part of G in which the sentinel may freeze the resource hosts. After it, they end their resources themselves."""
+"""The fraction of G in which the sentinel may freeze the resource hosts. After it, they stop their resources."""
 ENDING_FRACTION = 0.75
-"""The part of G after which a process that has not ended or frozen the resources is killed, and they with it."""
+"""The fraction of G after which a process that has not stopped or frozen its resources is killed with them."""
 LONGEST_LEASE_S = 120.0
 SUSPICIONS_PER_LEASE = 5
 """If the lease is longer than that of the profile, the suspicion time is at least the lease divided by this number."""
 
 
 class LeaseTimes(NamedTuple):
-    """The lease time L and the ending time G of one node."""
+    """The lease time L of one node, and the time G in which it stops its resources after the lease expires."""
 
     lease_s: float
     ending_s: float
@@ -31,12 +31,13 @@ class LeaseTimes(NamedTuple):
     def declaration_wait_s(self) -> float:
         """(L + G)(1 + ρ)/(1 − ρ): how long a node must be suspected before it is declared down (rule 7).
 
-        The node that declares the other node down measures this time on its own clock.
+        By then its lease has expired and its resources are stopped or frozen. The declaring node measures this time on
+        its own clock, so the factor covers a fast clock there and a slow one on the suspected node.
         """
         return (self.lease_s + self.ending_s) * (1 + CLOCK_RATE_BOUND) / (1 - CLOCK_RATE_BOUND)
 
     def longest(self, other: LeaseTimes) -> LeaseTimes:
-        """Return the longer lease time and the longer ending time of both."""
+        """Return the longer lease time and the longer stop time of the two."""
         return LeaseTimes(max(self.lease_s, other.lease_s), max(self.ending_s, other.ending_s))
 
     def covers(self, other: LeaseTimes) -> bool:
@@ -46,35 +47,32 @@ class LeaseTimes(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """Says how often two nodes send heartbeats, and after how much silence one suspects the other."""
+    """How often two nodes exchange heartbeats, and after how much silence one suspects the other."""
 
     heartbeat_s: float
     suspicion_s: float
 
     @property
     def path_late_s(self) -> float:
-        """min(S / 2, 2.5 x heartbeat): after this silence, connections leave a path if another path works.
+        """min(S / 2, 2.5 x heartbeat): after this silence on a path, connections move to another that works.
 
         A long lease lengthens S, so that a node is suspected later. That is no reason to stay on a dead network.
         """
         return min(self.suspicion_s / 2, 2.5 * self.heartbeat_s)
 
     def mildest(self, other: Pace) -> Pace:
-        """Return the shorter interval and the longer suspicion time of two paces.
-
-        The result is safe whichever of the two paces the peer uses.
-        """
+        """Return the shorter interval and the longer suspicion time, which are safe whichever the peer uses."""
         return Pace(min(self.heartbeat_s, other.heartbeat_s), max(self.suspicion_s, other.suspicion_s))
 
     def calmest(self, *others: Pace) -> Pace:
-        """Return the longest heartbeat interval and the longest suspicion time of all these paces."""
+        """Return the longest heartbeat interval and the longest suspicion time of all these timings."""
         paces = (self, *others)
         return Pace(max(pace.heartbeat_s for pace in paces), max(pace.suspicion_s for pace in paces))
 
 
 @dataclass(frozen=True, slots=True)
 class Timings:
-    """Holds the timings that a cluster uses for heartbeats, leases and the database, in seconds."""
+    """The timings that a cluster uses for heartbeats, leases and etcd, in seconds."""
 
     heartbeat_s: float
     suspicion_s: float
@@ -90,7 +88,7 @@ class Timings:
         return Pace(self.heartbeat_s, self.suspicion_s)
 
     def safe_beside(self, other: Timings) -> Timings:
-        """Return timings that also work while some nodes or members of the database still use the `other` ones."""
+        """Return timings that also work while some nodes or etcd members still use the `other` ones."""
         slower = max(self, other, key=lambda one: one.store_election_s)
         return slower.at(self.pace.mildest(other.pace)).with_lease(self.lease_times.longest(other.lease_times))
 
@@ -102,7 +100,7 @@ class Timings:
 
     @property
     def lease_times(self) -> LeaseTimes:
-        """The lease time L and the ending time G of these timings."""
+        """The lease time L and the stop time G of these timings."""
         return LeaseTimes(self.lease_s, self.ending_s)
 
     @property
@@ -112,7 +110,7 @@ class Timings:
         return next(same, self.lease_s)
 
     def with_lease(self, times: LeaseTimes) -> Timings:
-        """Return the same timings with another lease time and ending time."""
+        """Return the same timings with another lease time and stop time."""
         return self if times == self.lease_times else replace(self, lease_s=times.lease_s, ending_s=times.ending_s)
 
     @property
@@ -122,9 +120,9 @@ class Timings:
 
     @property
     def renew_margin_s(self) -> float:
-        """A lease is renewed through the database if less than this time is left of it (rule 3).
+        """The lease is renewed through the store when less than this time is left (rule 3).
 
-        So little is left only if acknowledgements are missing.
+        That happens only if acknowledgements are missing, so a healthy cluster puts no such load on the store.
         """
         return self.renew_margin_with(self.heartbeat_s)
 
@@ -134,32 +132,31 @@ class Timings:
 
     @property
     def progress_interval_s(self) -> float:
-        """min(250 ms, lease / 5): how often a service that has nothing to do shows the sentinel that it works.
+        """min(250 ms, lease / 5): how often an idle daemon sends a keepalive to the sentinel.
 
-        The sentinel answers with a report, so the service always knows a lease that is still valid for a while.
+        The sentinel responds with a report, so the daemon always knows a lease that is still valid for a while.
         """
         return min(0.25, self.lease_s / 5)
 
     @property
     def store_read_limit_s(self) -> float:
-        """Election + 30 ms: how long one read of the database may take.
+        """Election + 30 ms: the timeout of one read from the store.
 
-        If a database member passed a request to a leader that then died, the request is lost. The lost request must be
-        sent again while the lease is still valid. A lease of at least 4 elections + heartbeat + 100 ms leaves time to
-        send a lost request again.
+        A request is lost if an etcd member forwarded it to a leader that then died. It must be retried while the lease
+        is still valid. A lease of at least 4 elections + heartbeat + 100 ms leaves time for that.
         """
         return self.store_election_s + 0.03
 
     @property
     def store_commit_limit_s(self) -> float:
-        """1.2 x election + 20 ms: how long a transaction may take before its outcome counts as unknown (rule 8)."""
+        """1.2 x election + 20 ms: the timeout after which a transaction's outcome counts as unknown (rule 8)."""
         return 1.2 * self.store_election_s + 0.02
 
     @property
     def connect_limit_s(self) -> float:
-        """max(250 ms, 0.9 x election): how long a connection to a database member may take, with its TLS handshake.
+        """max(250 ms, 0.9 x election): the timeout for connecting to an etcd member, including the TLS handshake.
 
-        This is less than one read may take, so that a silent member leaves time for the next one.
+        It is shorter than the read timeout, so that an unreachable member leaves time to try the next one.
         """
         return max(0.25, 0.9 * self.store_election_s)
 
@@ -167,7 +164,7 @@ class Timings:
     def takeover_bound_s(self) -> float:
         """max(suspicion time, 2 x election) + declaration wait: the published takeover bound (design §4).
 
-        The time for database writes and for the start of the groups must be added to this bound.
+        It excludes the time for writes to the store and for starting the groups.
         """
         return max(self.suspicion_s, 2 * self.store_election_s) + self.declaration_wait_s
 
@@ -202,9 +199,10 @@ PROFILES = {"default": DEFAULT, "fast": FAST, "wide": WIDE}
 
 
 def in_force(profile: str, delay_ms: int = 0, threshold: int = 0, lease_ms: int = 0) -> Timings:
-    """Return the profile with another heartbeat interval, number of heartbeats that may be missed, or lease time.
+    """Return the profile's timings, with overrides for the heartbeat interval, threshold and lease time.
 
-    0 keeps the value of the profile. Without a `threshold`, a long lease also lengthens the suspicion time.
+    `threshold` is the number of heartbeats that may be missed. 0 keeps the profile's value. Without a `threshold`, a
+    long lease also lengthens the suspicion time.
     """
     timings = PROFILES[profile]
     if not (delay_ms or threshold or lease_ms):

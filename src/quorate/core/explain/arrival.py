@@ -1,7 +1,7 @@
-"""Say how a group came to its node, and when.
+"""Explain how and when a group came to its node.
 
-An assignment keeps the reasons of the moment at which it was made. Many of them are not true any more, so this module
-tells them in the past tense. It names the time of an event only if a record has the time of this very event.
+An assignment keeps the reasons from the moment when it was made. Many of them no longer hold, so this module reports
+them in the past tense. It gives the time of an event only if a record has the time of that very event.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import Assignment, Reason
 
 _LOSSES: Final = {"released": "was stopped", "evicted": "was evicted", "replaced": "restarted"}
-"""What became of a lost owner, by the proof. With any other proof, it has failed."""
+"""What happened to a lost owner, by proof. Any other proof means that it failed."""
 _DEPARTURES: Final = {
     "node_draining": "was drained",
     "node_stopping": "was stopped",
@@ -28,18 +28,18 @@ _SAY_NOTHING: Final = frozenset({"by_number", "named_by_request", "owner_returne
 
 
 class Arrival(LocalValue):
-    """Tells why a group is on its node."""
+    """Why a group is on its current node."""
 
     clause: str
-    """Words that can follow "web runs on n1, ", such as "because n2 failed at 22:07". Empty if nothing is known."""
+    """A clause that can follow "web runs on n1, ", such as "because n2 failed at 22:07". Empty if nothing is known."""
     error: str
     """The error that drove the group from its previous node; empty if there was none."""
     reasons: tuple[Reason, ...]
-    """The other reasons of the assignment, which `clause` does not tell."""
+    """The other reasons of the assignment, which `clause` does not cover."""
 
 
 def arrival_of(view: ClusterView, now: Assignment, when: Callable[[float], str]) -> Arrival:
-    """Return why the group has this assignment. `when` puts a wall time into words."""
+    """Return why the group has this assignment. `when` formats a wall-clock time."""
     reasons = tuple(reason for reason in dict.fromkeys(now.reasons) if reason.code not in _SAY_NOTHING)
     plain = f"because {cause_sentence(now.cause)}" if now.cause else ""
     if now.cause == "created":

@@ -1,4 +1,4 @@
-"""Find out if the commits of a primary wait, because fewer replicas follow than `required_standbys` demands."""
+"""Determine whether commits on a primary block, because it has fewer standbys than `required_standbys`."""
 
 from __future__ import annotations
 
@@ -13,26 +13,26 @@ from quorate.model.shown_text import counted, listed
 
 
 class WaitingCommits(LocalValue, kw_only=True):
-    """Why the commits of a primary wait, and what would help."""
+    """Why commits on a primary block, and what would help."""
 
     why: str
     steps: tuple[str, ...]
 
 
 def counting_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
-    """Return the nodes whose replicas follow the primary, and can count as copies of its commits."""
+    """Return the nodes whose replicas follow the primary and count toward `required_standbys`."""
     primary = report_of_primary(view, spec)
     followers = set(primary.followers if primary is not None else ()) & view.authority.up().keys()
     return policy_of(view, spec).eligible(followers)
 
 
 def lasting_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
-    """Return the replicas that count now, and will still count when the stored requests of people are carried out."""
+    """Return the replicas that count now, and will still count after the pending user requests are executed."""
     return counting_replicas(view, spec) & replicas_at_work(view, spec)
 
 
 def missing_after_move(view: ClusterView, spec: ResourceSpec, target: int) -> int:
-    """Return how many replicas the next primary would lack for its commits, if the present primary follows it."""
+    """Return how many standbys the new primary would lack after a switchover, if the old primary follows it."""
     if not primary_runs(view, spec):
         return 0
     owner = view.assignments[spec.group].record.owner
@@ -41,14 +41,14 @@ def missing_after_move(view: ClusterView, spec: ResourceSpec, target: int) -> in
 
 
 def missing_after(view: ClusterView, spec: ResourceSpec, without: int = 0) -> int:
-    """Return how many replicas a running primary lacks for its commits, if the node `without` stops following."""
+    """Return how many standbys a running primary lacks for its commits, not counting the node `without`."""
     if not spec.required_standbys or not primary_runs(view, spec):
         return 0
     return max(spec.required_standbys - len(counting_replicas(view, spec) - {without}), 0)
 
 
 def waiting_commits(view: ClusterView, spec: ResourceSpec) -> WaitingCommits | None:
-    """Return why the commits of a resource wait; None if they do not."""
+    """Return why the commits of a resource block; None if they do not."""
     if not missing_after(view, spec):
         return None
     counting, up = counting_replicas(view, spec), view.authority.up()

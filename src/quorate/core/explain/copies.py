@@ -1,4 +1,4 @@
-"""Describe the copies of a group: how many work, and what is the matter on each node."""
+"""Describe the instances of a cloned group: how many work, and what is wrong on each node."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ from quorate.model.shown_text import counted
 
 
 class NodeCopy(LocalValue):
-    """Says what one node has of a group with copies."""
+    """The state of a cloned group on one node."""
 
     node: int
     copy: str
-    """The id of the copy; empty if the node has none."""
+    """The id of the instance; empty if the node has none."""
     why: str
-    """Why no copy works there, or why the copy should end; empty if all is well."""
+    """Why no instance works there, or why the instance should stop; empty if all is well."""
     is_missing: bool
-    """True if a copy should work there and does not, although nobody has stopped it or its node."""
+    """True if an instance should work there and does not, although neither it nor its node was stopped."""
 
 
 class Copies(LocalValue):
-    """Says where the copies of a group work."""
+    """Where the instances of a cloned group work."""
 
     working: tuple[int, ...]
     wanted: int
-    """How many copies would run if all nodes were up."""
+    """How many instances would run if all nodes were up."""
     nodes: tuple[NodeCopy, ...]
 
     @property
@@ -44,7 +44,7 @@ class Copies(LocalValue):
 
 
 def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) -> Copies:
-    """Return the state of the copies of a stored group."""
+    """Return the state of the instances of a cloned group."""
     state, intent, working = PlacementState(view, wall_s), view.intent(group.id), working_nodes(view, group.id)
     waits = decide_copies(state, group, DecisionTime(wall_s)).waits
     asked = demands(state, group, runs=False, room=False)
@@ -73,14 +73,14 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
 
 
 def _is_broken(view: ClusterView, copy: str) -> bool:
-    """Return True if a copy does not work, and that is neither an ordinary start nor a stop."""
+    """Return True if an instance does not work, and is not just starting or stopping."""
     health, fact = health_of(view, copy), view.fact(view.assignments[copy].record)
     reports = fact.resources.values() if fact is not None and health != "works" else ()
     return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
 
 
 def withdrawal_words(view: ClusterView, name: str, why: Reason) -> str:
-    """Return why a copy keeps a resource offline."""
+    """Return why an instance keeps a resource offline."""
     return f"resource {name} is withdrawn: {in_words(view, why)}"
 
 

@@ -58,11 +58,11 @@ from quorate.model.resources.workload import (
 from quorate.model.shown_text import counted, time_span, times
 
 COPIES_EXPLAINED = 3
-"""For so many copies that do not work, the explanation of their group says what would help."""
+"""The maximum number of broken instances for which the explanation of a cloned group gives remedies."""
 
 
 class NodeRank(LocalValue):
-    """Says how well a node can own the group: its rank (1 is the best; 0: it cannot own the group), and why."""
+    """A node's rank as owner of the group (1 is the best; 0 if it cannot own the group), and the reason."""
 
     node: int
     name: str
@@ -82,7 +82,7 @@ class Explanation(LocalValue):
     running: bool
     """True if all resources of the group that should be online are online."""
     arrival: str
-    """How the group came to its node, as words that can follow "web runs on n1, ". Empty if it has no node."""
+    """How the group came to its node, as a clause that can follow "web runs on n1, ". Empty if it has no node."""
     equally_good: tuple[str, ...]
     """The other nodes that would be as good as the owner, if no node is better."""
     why_here: tuple[str, ...]
@@ -101,13 +101,13 @@ class Explanation(LocalValue):
     """What has failed inside resources that keep running."""
 
     def causes(self) -> tuple[str, ...]:
-        """Return `why_not_running` without what only follows from the failure of a resource."""
+        """Return `why_not_running` without the mere consequences of a resource's failure."""
         if not any(self.resource_steps.values()):
             return self.why_not_running
         return tuple(why for why in self.why_not_running if self.steps_against(why) or why not in self.resource_steps)
 
     def steps_against(self, why: str) -> tuple[str, ...]:
-        """Return what would help against one sentence in `why_not_running`."""
+        """Return the remedies for one sentence in `why_not_running`."""
         return self.resource_steps.get(why, self.what_would_help)
 
 
@@ -170,7 +170,7 @@ def _embedded_failures(view: ClusterView, group: str, owner: int) -> tuple[str, 
 
 
 def _explain_copies(view: ClusterView, group: GroupSpec, decision_time: DecisionTime) -> Explanation:
-    """Explain a group with copies by what is the matter with the copies that should work."""
+    """Explain a cloned group by what is wrong with the instances that should work."""
     found, state = describe_copies(view, group, decision_time.wall_s), PlacementState(view, decision_time.wall_s)
     lacking = [one for one in found.nodes if one.is_missing or not found.working]
     causes, steps = [one.why or f"the copy on {node_name(view, one.node)} is starting" for one in lacking], list[str]()
@@ -228,7 +228,7 @@ def _steps_to_leave(placement_state: PlacementState, group: GroupSpec, assignmen
 
 
 def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
-    """Return what has become of a group whose owner has no lease."""
+    """Describe what has happened to a group whose owner has no lease."""
     if group.id in view.suspended_groups:
         return (
             "it goes on when its node has a lease again; it is killed if another node takes it over, or after "

@@ -1,4 +1,4 @@
-"""Say what the health check of a resource has found, and what follows from that (decision 0214)."""
+"""Describe the result of a resource's health check, and its consequences (decision 0214)."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from quorate.model.resources.workload import ResourceFact, ResourceSpec
 
 
 def check_result(spec: ResourceSpec, fact: ResourceFact) -> CheckResult | None:
-    """Return the result of the resource's present health check; None if the owner has not reported one."""
+    """Return the result of the resource's current health check; None if the owner has not reported one."""
     result = fact.flags.check
     return result if result is not None and result.check_id == check_id_of(spec) else None
 
 
 def check_words(spec: ResourceSpec, fact: ResourceFact) -> str:
-    """Return the state of the health check as words that can follow its name; empty if the resource has no check."""
+    """Return the state of the health check as a phrase that can follow its name; empty if there is no check."""
     result = check_result(spec, fact)
     if not spec.health_check:
         return ""
@@ -35,7 +35,7 @@ def check_words(spec: ResourceSpec, fact: ResourceFact) -> str:
 
 def step_to_correct_check(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) -> str:
     """Return what to do about a health check that has never passed."""
-    name = view.resource_name(view.resources[stored_id(spec.id)].record)  # all copies have the same settings
+    name = view.resource_name(view.resources[stored_id(spec.id)].record)  # all instances have the same settings
     command, result = f"quorate resource set {shlex.quote(name)}", check_result(spec, fact)
     if result is not None and result.problem.startswith(f"user {spec.health_check_user}: "):
         return f"create the user on every node, or choose another one: {command} --health-check-user USER"
@@ -43,7 +43,7 @@ def step_to_correct_check(view: ClusterView, spec: ResourceSpec, fact: ResourceF
 
 
 def check_warnings(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
-    """Return a warning if the health check of an online resource has never passed, and its last try has failed."""
+    """Return a warning if the health check of an online resource has never passed, and its last attempt failed."""
     result = check_result(spec, fact)
     if result is None or result.state == "passing" or fact.check_is_proven:
         return []
@@ -60,7 +60,7 @@ def check_warnings(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) ->
 
 
 def stale_check_warnings(view: ClusterView, before: ResourceSpec, after: ResourceSpec) -> list[Problem]:
-    """Return a warning for each health check of the cluster that names a text which this change replaces."""
+    """Return a warning for each health check that mentions a property value which this change replaces."""
     specs = (after if known.record.id == after.id else known.record for known in view.stored_resources.values())
     old = {value for value in before.properties.values() if isinstance(value, str) and re.search(r"[./:]", value)}
     return [

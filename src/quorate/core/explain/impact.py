@@ -1,7 +1,7 @@
 """Find which resources go offline together with a resource, and which stay online because they have alternatives.
 
-The rules are those of behaviours 03 §3.2. The answer does not depend on whether the resource will be restarted. The
-answer holds for as long as the resource is offline.
+The rules are those of behaviours 03 §3.2. The result holds for as long as the resource is offline, whether or not it
+will be restarted.
 """
 
 from __future__ import annotations

@@ -185,7 +185,7 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
 
 
 def _state_words(view: ClusterView, node: int, decision_time: DecisionTime) -> str:
-    """Return the words that follow the name of the node in the first sentence about it."""
+    """Return the phrase that follows the node's name in the first sentence about it."""
     intent, member = view.node_intent(node), view.authority.members.get(node)
     if node in view.authority.joins.keys() - view.authority.up().keys():
         is_kept_out = quarantine(view, node, decision_time.wall_s) is not None and not is_needed(

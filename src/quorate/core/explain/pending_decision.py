@@ -1,7 +1,7 @@
 """Describe what the coordinator would decide about a group now, and what delays a decision or a start.
 
-This module asks the functions that make the decisions, `failover.decide` and `StartOrder`. So a description cannot
-differ from what the coordinator does. Without a coordinator, the description says what a coordinator would decide.
+This module calls the functions that make the decisions, `failover.decide` and `StartOrder`, so a description cannot
+differ from what the coordinator does. Without a coordinator, it says what a coordinator would decide.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from quorate.model.shown_text import time_span
 
 
 class NextDecisions(LocalValue):
-    """Says in sentences what will happen to one group next."""
+    """What will happen to one group next, in sentences."""
 
     decision_sentences: tuple[str, ...] = ()
     """The decisions about the group that are due now. The coordinator, if there is one, writes them within moments."""
@@ -52,7 +52,7 @@ def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
         return ""
     fact = view.fact(known.record)
     if fact is not None and any(f.state != "offline" for f in fact.resources.values()):
-        return ""  # the start of the group has begun, and a start that has begun is never delayed
+        return ""  # a start that has begun is never delayed
     wait = StartOrder(view, wall_s).wait_of(group)
     if wait is None:
         return ""
@@ -61,7 +61,7 @@ def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
 
 
 def decision_words(view: ClusterView, group: GroupSpec, decision: Decision, decision_time: DecisionTime) -> str:
-    """Describe in words a decision that the coordinator has not written into the database yet."""
+    """Describe a decision that the coordinator has not written to the store yet."""
     made = decision.assignment
     if is_copy(made.group) or decision.removes:
         what = "start" if made.phase == "run" and not decision.removes else "end"

@@ -1,4 +1,4 @@
-"""Name the command for a group that stays down until a person acts (design §1, promise 6).
+"""Suggest the command for a group that stays down until an operator acts (design §1, promise 6).
 
 A missing proof, a failed stop and the expulsion limit have errors of their own, with their commands.
 """
@@ -22,12 +22,12 @@ from quorate.model.messages.message import with_kind
 from quorate.model.resources.workload import Assignment, GroupSpec
 
 NO_REPORT_S: Final = 20.0
-"""An owner that works reports on a new assignment much sooner than after so many seconds."""
+"""A healthy owner reports on a new assignment in much less than this many seconds."""
 CLOSED_BY_ADMINISTRATOR: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
 
 
 def steps_to_end_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> list[str]:
-    """Return what a person must do so that a group that is down runs again; nothing if the cluster goes on trying."""
+    """Return what an operator must do to bring a group back; empty if the cluster keeps retrying."""
     if (known := view.assignments.get(group.id)) is None:
         return []
     now, name = known.record, shlex.quote(group.name)
@@ -56,7 +56,7 @@ def steps_to_end_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> lis
     others = place(view, group, "move", without=frozenset({now.owner})).candidates
     if group.locked_from_moving or not others:
         return [f"fix the error, then start it: quorate group start {name}"]
-    # In turn, so that the same advice does not send the group back and forth between two nodes.
+    # Round robin, so that the same advice does not send the group back and forth between two nodes.
     following = min((one.node for one in others), key=lambda node: (node < now.owner, node))
     return [f"try another node: quorate group move {name} --to {shlex.quote(node_name(view, following))}"]
 

@@ -1,8 +1,8 @@
 """Find the steps that bring back a node or missing votes, let nodes take a group, or end a group's maintenance.
 
-The status, explanations and refusals use this module, so that they never propose different steps. If a node asks to be
-admitted, or if its heartbeats arrive, it is running, so no step says to start it. With a light witness, no step says to
-add a node, because a third node would not vote.
+The status, explanations and error messages all use this module, so they never propose different steps. A node that asks
+to be admitted, or whose heartbeats arrive, is running, so no step says to start it. With a light witness, no step says
+to add a node, because a third node would not vote.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def runs_without_admission(view: ClusterView, node: int) -> bool:
 
 
 def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple[str, ...]:
-    """Return the steps that bring back a node that is not up, in the order in which people should take them."""
+    """Return the steps that bring back a node that is not up, in the order in which to take them."""
     name, join_request, steps = node_name(view, node), view.authority.joins.get(node), list[str]()
     if node in view.ending_nodes:
         return (f"a resource does not stop there; reboot {with_kind(name)}: systemctl reboot",)
@@ -92,9 +92,9 @@ def step_to_install(view: ClusterView, name: str) -> str:
 
 
 def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, against: Iterable[Reason]) -> list[str]:
-    """Return, for each node in `against`, everything that people must do before the node can take the group.
+    """Return, for each node in `against`, what an operator must do before the node can take the group.
 
-    A node is left out if no step helps, because its obstacle ends by itself or when other groups change.
+    A node is left out if no step helps, because its obstacle clears by itself or when other groups change.
     """
     asked = replace(demands(placement_state, group, runs=None, room=True), allowed=None)
     nodes = (reason.node for reason in against if reason.code != "excluded_this_round")
@@ -103,14 +103,14 @@ def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, aga
 
 
 def steps_to_move_away(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
-    """Return what would let another node than `owner` take the group; nothing if one can take it already."""
+    """Return what would let a node other than `owner` take the group; empty if one already can."""
     placement = place(placement_state, group, "move", without=frozenset({owner}))
     against = (reason for reason in placement.against if reason.node != owner)
     return steps_to_accept_group(placement_state, group, against) if placement.best is None else []
 
 
 def _steps_on_node(placement_state: PlacementState, group: GroupSpec, asked: Demands, node: int) -> list[str]:
-    """Return all steps that people must take before `node` can take the group."""
+    """Return all steps that an operator must take before `node` can take the group."""
     view = placement_state.view
     name, intent, up = node_name(view, node), view.node_intent(node), node in view.authority.up()
     if intent.eviction is not None or (up and intent.stopping):
@@ -178,9 +178,9 @@ def _nodes_to_start(view: ClusterView, nodes: Iterable[int], wall_s: float) -> l
 
 
 def steps_to_restore_majority(view: ClusterView) -> str:
-    """Return the steps that give the database its majority again.
+    """Return the steps that restore the store's majority.
 
-    Without a majority the replica is old, so a voter may have started since the replica was last updated.
+    Without a majority the cache is stale, so a voter may have started since it was last updated.
     """
     now = quorum_status(view)
     missing = sorted(now.voters - now.up - {QUORUM_VOTER})
@@ -210,7 +210,7 @@ def steps_before_vote_removal(view: ClusterView, wall_s: float, node: int) -> st
 
 
 def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
-    """Return what people can do so that the cluster survives the loss of a voter."""
+    """Return what an operator can do so that the cluster survives the loss of a voter."""
     if steps := steps_to_restore_votes(view, wall_s):
         return steps
     spec, voters = view.quorum_spec, view.authority.voters

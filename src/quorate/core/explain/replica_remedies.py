@@ -1,6 +1,6 @@
-"""Find the steps for a group that waits for replicas, or for its first data.
+"""Find the remedies for a group that waits for replicas, or for its initial data.
 
-A step that gives up data is proposed only if waiting cannot help.
+A step that loses data is proposed only if waiting cannot help.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
 def steps_to_first_data(view: ClusterView, group: GroupSpec, why: Reason) -> list[str]:
-    """Return the steps for a new replicated resource that cannot begin, for the reason `why`."""
+    """Return the steps for a new replicated resource that cannot be initialized, for the reason `why`."""
     if why.code == "data_exist":
         return [f"let the group begin there: quorate group move {group.name!r} --to {node_name(view, why.node)}"]
     if why.code == "never_primary":
@@ -30,7 +30,7 @@ def steps_to_first_data(view: ClusterView, group: GroupSpec, why: Reason) -> lis
 
 
 def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assignment) -> list[str]:
-    """Return the steps for a group that waits for replicas: to bring them back, or to go on without them."""
+    """Return the steps for a group that waits for replicas: to bring them back, or to continue without them."""
     found = replica_answers(view, assignment)
     if found is None or not found.missing:
         return []
@@ -69,7 +69,7 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
 
 
 def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaAnswers) -> list[str]:
-    """Return how the group can go on with a loss; nothing if replicas that work will soon give enough answers."""
+    """Return how the group can continue with data loss; empty if enough healthy replicas will soon report."""
     coming = {
         node: fact.position
         for node, fact in present_facts(view, found.spec.id).items()

@@ -1,7 +1,7 @@
-"""Describe the replicas of a group: which node has the primary, and which replicas are complete.
+"""Describe the replicas of a group: which node has the primary, and which replicas are in sync.
 
-All facts are in the database, so every node gives the same answer. The nodes report their replicas, and the durability
-records say which of them must have a change before it is acknowledged.
+All inputs are in the store, so every node gives the same result. The nodes report the status of their replicas, and the
+durability records say which of them must have a change before it is acknowledged.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class DescribedReplica(LocalValue, kw_only=True):
     lag: Lag | None
     """None for the primary, and if the primary does not know it."""
     detail: str
-    """Why the replica is stalled, or how far its copy is."""
+    """Why the replica is stalled, or the progress of its base backup or resync."""
     pending: tuple[str, ...]
     """The changes that wait for a restart of the replica."""
 
@@ -160,7 +160,7 @@ def _role(view: ClusterView, spec: ResourceSpec, now: Assignment, record: Replic
         primary = report_of_primary(view, spec)
         return "asynchronous" if primary is not None and node in primary.followers else "catching_up"
     if missing_after(view, spec) and node not in counting_replicas(view, spec):
-        return "catching_up"  # it stays a member while commits wait for it
+        return "catching_up"  # it stays in the synchronous set while commits wait for it
     # While an older record counts, an acknowledged change can be only on the nodes that this record names.
     return "complete" if all(node in one.setting.members for one in record.durability) else "catching_up"
 

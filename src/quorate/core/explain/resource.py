@@ -88,7 +88,7 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
 
 
 def _last_report(view: ClusterView, now: Assignment) -> GroupFact | None:
-    """Return the last report of the owner if it is up, also from before the order to stop."""
+    """Return the owner's last status of the group if the owner is up, even from before the *stop* assignment."""
     known = view.facts.get((now.owner, now.group))
     is_valid = known is not None and known.record.incarnation == now.incarnation and view.owner_is_up(now)
     return known.record if known is not None and is_valid else None
@@ -250,7 +250,7 @@ def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
 
 
 def _failures(view: ClusterView, resource: ResourceSpec, told: str) -> list[str]:
-    """Return the failures of the resource that each node has recorded. `told` is an error that was named already."""
+    """Return the failures of the resource that each node has recorded. `told` is an error that was already shown."""
     sentences: list[str] = []
     now = view.assignments.get(resource.group)
     stay = " during its last stay" if now is not None and len(now.record.failovers) >= len(view.nodes) else ""

@@ -1,4 +1,4 @@
-"""Move a group to the node whose data a person has named (decision 0250)."""
+"""Move a group to the node whose existing data an administrator has chosen to adopt (decision 0250)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 def go_to_adopted_data(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Wait until the named node has adopted its data, and then give it the group. No other node could start it."""
+    """Wait until the chosen node has adopted its data, then move the group there. No other node could start it."""
     spec = replicated_resource(placement_state.view, group.id)
     known = placement_state.view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None or (known.record.adoption is None and now.owner not in known.record.incomplete):

@@ -1,8 +1,9 @@
-"""Decide about many groups at one time, in the right order.
+"""Make the decisions for many groups in one batch, in priority order.
 
-The core group comes first, then groups of higher priority. Each decision is counted in the `PlacementState` before the
-next decision is made. If other groups make room for a group, no third group can take that room. A group that waits for
-room is looked at in every batch, before groups of lower priority. Each group gets at most one decision in a batch.
+The core group comes first, then groups of higher priority. Each decision is applied to the `PlacementState` before the
+next one is made, so that two groups never get the same capacity. Capacity that is freed by preemption is reserved for
+the preempting group. A group that waits for capacity is evaluated in every batch, before groups of lower priority. Each
+group gets at most one decision per batch.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from quorate.model.resources.workload import GroupIntent
 
 
 class Batch(LocalValue):
-    """Holds the decisions of a batch, what each group waits for, and the groups left for the next batch."""
+    """The decisions of a batch, what each group waits for, and the groups left for the next batch."""
 
     decisions: tuple[Decision, ...]
     results: Mapping[str, DecisionResult]
@@ -34,10 +35,10 @@ def decide_batch(
     *,
     take: Callable[[Decision, PlacementState], bool],
 ) -> Batch:
-    """Decide about the groups in `due`, the core group first, the others in the order of their priority.
+    """Decide about the groups in `due`: the core group first, the others by priority.
 
-    `take` gets each decision before it is counted. If `take` returns False, there is no room for more decisions, and
-    the remaining groups are left for the next batch.
+    `take` is called with each decision before it is applied. If it returns False, the batch is full, and the remaining
+    groups are left for the next one.
     """
     placement_state, full = PlacementState(view, decision_time.wall_s), False
     made: dict[str, Decision] = {}
@@ -65,7 +66,7 @@ def decide_batch(
 
 
 def _with_operation(view: ClusterView, decision: Decision) -> Decision:
-    """Return the decision with the id of the change or of the failure that has caused it."""
+    """Return the decision, tagged with the id of the request or failure that caused it."""
     made, known = decision.assignment, view.assignments.get(decision.assignment.group)
     former = known.record if known is not None else None
     if former is not None and former.phase in {"stop", "choose"} and former.operation:

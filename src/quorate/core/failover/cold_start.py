@@ -1,7 +1,9 @@
 """Record a cold start: who formed the cluster, when, and which nodes may come back (behaviours 03 §12).
 
-The node that forms the cluster writes the coordinator record and its own member record in one transaction (rule 13). In
-a takeover, the new coordinator's own member record does not change. So both records have the same revision only after a
+Groups use this record to wait for their usual nodes, instead of all starting on the first one.
+
+The node that forms the cluster writes the coordinator record and its own member record in one transaction (rule 13). A
+takeover does not change the new coordinator's member record. So the two records have the same revision only after a
 node has formed the cluster.
 """
 
@@ -28,7 +30,7 @@ def forming_record(view: ClusterView, node: int, wall_s: float) -> FormingRecord
         other
         for other, known in others.items()
         if known.record.state == "up"
-        or known.revision == coordinator.revision  # the former coordinator was up until the cluster was formed
+        or known.revision == coordinator.revision  # the previous coordinator was up until the cluster was formed
     }
     # A node that left while others stayed was stopped on purpose before the power failed, and may return much later.
     clean = {"ended"} if was_up else CLEAN_ENDS

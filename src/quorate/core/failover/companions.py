@@ -1,6 +1,7 @@
-"""Let groups leave a node together if each of them must run with the others (`affinity_enforced`).
+"""Move groups off a node together if they must be colocated (`affinity_enforced`).
 
-None of them may go first. So after a failure, the coordinator moves all of them in one transaction.
+Such groups are *companions*. The constraint lets none of them leave first, so after a failure the coordinator moves all
+of them in one transaction.
 """
 
 from __future__ import annotations
@@ -22,16 +23,16 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason, want
 
 RECHECK_S: Final = 30.0
 Leave = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
-"""Decides if a group leaves its owner. The second argument has the nodes to which it must not go."""
+"""Decides whether a group leaves its owner. The second argument is the set of excluded nodes."""
 
 
 def with_companions(
     state: PlacementState, group: GroupSpec, now: Assignment, time: DecisionTime, leave: Leave, *, is_down: bool
 ) -> DecisionResult | None:
-    """Return the result of `leave`, with the moves of the groups that are bound to this one.
+    """Return the result of `leave`, plus the moves of the groups that must be colocated with this one.
 
     A group that still serves (`is_down` is False) goes to no node that is worse for a companion. Otherwise that
-    companion would take it back.
+    companion would pull it back.
     """
     view, bound = state.view, _bound_groups(state, group, now.owner)
     if not bound:
@@ -44,7 +45,7 @@ def with_companions(
     )
     demand = sum((Counter(other.demand) for other in bound), Counter(group.demand))
     result = leave(replace(group, affinity_enforced=False, demand=dict(demand)), closed)
-    if result is None or not result.decisions:  # a change of a companion alone starts no decision about this group
+    if result is None or not result.decisions:  # a companion's change alone does not re-evaluate this group
         waiting = result or DecisionResult()
         due_s = min(waiting.next_check_s or math.inf, time.wall_s + RECHECK_S)
         return replace(waiting, next_check_s=due_s) if closed else result
@@ -58,7 +59,7 @@ def with_companions(
 
 
 def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[GroupSpec]:
-    """Return the companions on `owner`, and theirs, each without its rule. Return none if one of them must stay."""
+    """Return the transitive companions on `owner`, with `affinity_enforced` off. Empty if one of them must stay."""
     if not group.affinity_enforced:
         return []
     view, found = state.view, [group]

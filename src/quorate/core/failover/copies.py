@@ -1,8 +1,11 @@
-"""Decide on which nodes the copies of a group run, and move the groups that need a copy (decision 0259).
+"""Place the instances of a cloned group, and move the groups that need an instance (decision 0259).
 
-A copy exists as long as it has an assignment. The assignment *run* begins it, and *hold* stops it. The assignment is
-deleted after the node has reported the stop, or was lost with the proof that the group requires. A new copy begins only
-while fewer than `copies` others can be active. No decision is executed if it missed an assignment (design §4 rule 14).
+An instance exists as long as it has an assignment. The assignment *run* starts it, and *hold* stops it. The assignment
+is deleted after the node has reported the stop, or was lost with the proof that the group requires. A new instance
+starts only while fewer than `copies` others may be active.
+
+Every transaction with assignments is guarded by the one before it. Otherwise a late transaction and a newer one could
+each start the last allowed instance (design §4 rule 14).
 """
 
 from __future__ import annotations
@@ -32,9 +35,9 @@ from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSp
 
 
 def decide_copies(placement_state: PlacementState, group: GroupSpec, time: DecisionTime) -> DecisionResult:
-    """Return the decisions about all copies of a stored group.
+    """Return the decisions about all instances of a stored group.
 
-    If a group has just got copies, or has none any more, everything that runs in the former way ends first.
+    If the group has just become a cloned group, or stopped being one, everything that runs in the old mode stops first.
     """
     view = placement_state.view
     present = [view.assignments[own].record for own in view.running_as(group.id)]
@@ -55,7 +58,7 @@ def may_be_active(view: ClusterView, now: Assignment) -> bool:
 def _end(
     view: ClusterView, now: Assignment, why: Reason, time: DecisionTime, *, failed: bool = False
 ) -> Decision | None:
-    """Return the next step that ends a copy; None while its stop, or the proof for its lost node, is awaited."""
+    """Return the next step in removing an instance; None while waiting for its stop, or for proof about its node."""
     move = view.intent(now.group).move
     if not may_be_active(view, now):
         return Decision(now, move, (now.owner,), removes=True)
@@ -66,7 +69,7 @@ def _end(
 
 
 class _Copies:
-    """Makes the decisions about the copies of one group, for one state of the cluster."""
+    """Decides about the instances of one cloned group, for one state of the cluster."""
 
     def __init__(self, state: PlacementState, group: GroupSpec, present: list[Assignment], time: DecisionTime) -> None:
         self._state, self._view, self._group, self._present, self._time = state, state.view, group, present, time
@@ -77,7 +80,7 @@ class _Copies:
         self._checks_s: list[float] = []
 
     def result(self) -> DecisionResult:
-        """Return the decisions that end copies and those that begin copies."""
+        """Return the decisions that stop and start instances."""
         view, wall_s = self._view, self._time.wall_s
         is_wanted = wants_online(self._intent)
         pause = (in_maintenance(view, self._group.id, 0, wall_s) or self._cold_start()) if is_wanted else None
@@ -107,14 +110,14 @@ class _Copies:
             self._made[now.owner] = decision
 
     def _cold_start(self) -> Reason | None:
-        """Return the setting that keeps the group offline since the cluster was formed, until somebody starts it."""
+        """Return the cold-start setting that keeps the group offline until a user starts it, or None."""
         view, formed, intent = self._view, self._view.formed, self._view.intents[self._group.id]
         if formed is None or intent.revision > formed.revision or any(map(view.owner_is_up, self._present)):
             return None
         return stays_offline(self._state, self._group, cold=not formed.record.machine_kept_running)
 
     def _spare_nodes(self) -> list[Candidate]:
-        """Return the nodes without a copy that could have one, the best first."""
+        """Return the nodes without an instance that could run one, best first."""
         view = self._view
         taken = {now.owner for now in self._present if view.owner_is_up(now)} | set(self._intent.stopped_on)
         if taken.issuperset(self._state.able):
@@ -125,7 +128,7 @@ class _Copies:
         return list(found.candidates)
 
     def _begin(self, spare: list[Candidate]) -> None:
-        """Begin copies on the best nodes. If they are kept apart, each one changes the choice for the next one."""
+        """Start instances on the best nodes. With anti-affinity or spread, only one: it changes the next choice."""
         view, group = self._view, self._group
         count = 1 if group.anti_affinity_class_names or group.spread_class_names else self._free
         is_choice = len(spare) > self._free
@@ -136,7 +139,7 @@ class _Copies:
             self._made[best.node] = Decision(made, None, (best.node,))
 
     def _remembers_failure(self, now: Assignment, *, is_needed: bool) -> bool:
-        """Return True if a copy that has failed stays on hold, so that its node is not chosen again for a while."""
+        """Return True if a failed instance stays on hold, so that its node is not chosen again for a while."""
         period_s = 3600 * (self._group.failover_period_h or 1)
         until_s = self._time.as_past(now.at_s) + min(period_s, failover_pause_s(self._view, self._group))
         barred = self._state.barred.get(now.owner)
@@ -155,7 +158,7 @@ class _Copies:
         return is_kept
 
     def _leaves(self, now: Assignment) -> bool:
-        """End a copy that should not run on its node, unless it is still needed. Return True if it should not run."""
+        """Stop an instance that should not run on its node, unless it is needed. Return True if it should not run."""
         why = self._reason_to_end(now)
         if why is None:
             return False
@@ -181,12 +184,12 @@ class _Copies:
         lacking = copy_obstacle(view, group, node)
         if lacking is None or lacking.code == "copy_starts":
             return None
-        # If no other copy has what it needs, this one keeps running: a service without a part is better than none.
+        # If no other instance has its dependencies, this one keeps running: a degraded service is better than none.
         is_served = any(copy_obstacle(view, group, other) is None for other in working_nodes(view, group.id))
         return lacking if is_served else None
 
     def _give_up_places(self, running: list[Assignment], spare: list[Candidate]) -> None:
-        """End the copies that are too many, or else one copy that another node would run better."""
+        """Stop surplus instances, or else one instance that would run better on another node."""
         view = self._view
         if self._free < 0:
             order = sorted(running, key=self._worth)
@@ -197,7 +200,7 @@ class _Copies:
         for now in running if spare else ():
             if health_of(view, now.group) == "failed" and tried < failover_limit(view, self._group):
                 fact = view.fact(now)
-                # Settings that have never worked anywhere are not tried on one node after the other.
+                # A configuration that has never worked anywhere is not tried on one node after the other.
                 if (fact is not None and fact.gives_up is not None) or working_nodes(view, self._group.id):
                     self._end(now, Reason(code="copy_failed", node=now.owner, subject=self._group.name), failed=True)
                     return
@@ -206,13 +209,13 @@ class _Copies:
                 return
 
     def _worth(self, now: Assignment) -> tuple[bool, bool, bool, int]:
-        """Return the key by which the copy that is missed least comes first."""
+        """Return a sort key that puts the most dispensable instance first."""
         health = health_of(self._view, now.group)
         is_needed = health in {"works", "starts"} and bool(groups_that_need(self._view, now.group))
         return is_needed, health == "works", now.owner in self._group.preferred_owners, -now.owner
 
     def _failed_check(self, now: Assignment, other: int) -> Reason | None:
-        """Return the check that has failed on the node of a copy, if the other node has passed it since."""
+        """Return the check that has failed on an instance's node, if the other node has passed it since."""
         view, group = self._view, self._group
         found = gains(view, group, now.owner, other)
         if not found or group.locked_from_moving or not all(is_confirmed(view, gain, other) for gain in found):
@@ -225,7 +228,7 @@ class _Copies:
 
 
 def obstacle_to_end(view: ClusterView, now: Assignment, why: Reason) -> Reason | None:
-    """Return why a copy keeps running although it should end for the reason `why`; None if it can end."""
+    """Return why an instance keeps running although it should stop for the reason `why`; None if it can stop."""
     if health_of(view, now.group) in {"failed", "absent"}:
         return None
     if needing := groups_that_need(view, now.group):
@@ -235,15 +238,16 @@ def obstacle_to_end(view: ClusterView, now: Assignment, why: Reason) -> Reason |
 
 
 _FINAL = frozenset({"node_stopping", "node_evicted_soon"})
-"""Reasons for which even the last working copy ends, because its node goes away."""
+"""Reasons for which even the last working instance stops, because its node is going away."""
 
 
 def follow_copies(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group if a copy that it needs has failed or stops on its node. It goes where all these copies work.
+    """Move a group if a clone instance that it needs has failed or is stopping on its node.
 
-    A copy that only restarts moves nothing. If no other node is better, the group stays as it is.
+    The group goes to a node where all these instances work. A mere restart of an instance moves nothing. If no other
+    node is better, the group stays.
     """
     view = placement_state.view
     why = copy_obstacle(view, group, now.owner) if wants_online(view.intent(group.id)) else None

@@ -1,10 +1,13 @@
 """Decide what happens to one group now (behaviours 03 §8 to §12).
 
-A group that runs changes its owner with two assignments. The assignment *stop* tells the old owner to stop the group.
-The assignment *run* then gives the group to the new owner. The coordinator writes the *run* assignment only after the
-old owner has reported the stop under the number of the *stop* assignment. If the old owner's incarnation has ended, no
-such report is needed (design §4 rule 14). Every assignment names the incarnation for which it is meant. If the
-coordinator can do nothing for a group, the result says what the group waits for.
+A running group changes its owner with two assignments, so that it is never active on two nodes. The assignment *stop*
+tells the old owner to stop the group. The assignment *run* then gives it to the new owner. The coordinator writes *run*
+only after the old owner has reported the stop under the number of the *stop* assignment, because an older report could
+predate a start.
+
+No such report is needed if the old owner's incarnation has ended with the proof that the group requires. Every
+assignment names the incarnation for which it is meant, so a node that comes back does not act on an old one (design §4
+rule 14). If the coordinator can do nothing for a group, the result says what the group waits for.
 """
 
 from __future__ import annotations
@@ -54,7 +57,7 @@ from quorate.model.resources.workload import Assignment, GroupFact, GroupSpec, R
 def decide(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
     """Return the next assignment of a group, or the reasons why the group must wait."""
     if is_copy(group.id):
-        return NO_CHANGE  # the decision about the stored group covers all its copies
+        return NO_CHANGE  # the decision about the stored group covers all its instances
     if group.has_copies or placement_state.view.copies.get(group.id):
         return decide_copies(placement_state, group, decision_time)
     known = placement_state.view.assignments.get(group.id)
@@ -77,7 +80,7 @@ def _decide_placed_group(
         maintenance_wait = DecisionResult(waits=(off,), next_check_s=end_s)
     if not view.owner_is_up(now):
         if missing_proof(view, group.id) is not None:
-            return NO_CHANGE  # perhaps a part of the group still runs on the lost owner (design §4)
+            return NO_CHANGE  # the proof is too weak: part of the group may still run on the lost owner (design §4)
         return maintenance_wait or after_loss(placement_state, group, now, decision_time)
     fact = view.fact(now)
     if now.phase == "stop":
@@ -119,11 +122,11 @@ def _decide_placed_group(
 def _follow_others(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group whose place depends on other groups, if these groups have changed their place.
+    """Move a group whose placement depends on other groups, if those have moved.
 
-    The groups with which it must share a node have left its node, or the clients of the group cannot read from a
-    replica there any more, or the primary is there and another node has a replica. If the group cannot move, it
-    continues to run on its present node, and the result says why.
+    There are three cases: the groups with which it must be colocated have left its node; its node no longer has a
+    replica for its clients to read from; or the primary is there and another node has a replica. If the group cannot
+    move, it keeps running on its current node, and the result says why.
     """
     reads = reads_replicas(placement_state.view, group)
     if not (group.affinity_enforced or reads) or group.locked_from_moving:
@@ -165,7 +168,10 @@ def _place_new_group(placement_state: PlacementState, group: GroupSpec, decision
 
 
 def _locked(view: ClusterView, group: GroupSpec, fact: GroupFact | None) -> Reason | None:
-    """Return the lock if a resource forbids for now that its group moves or stops (behaviours 03 §14.1)."""
+    """Return the reason if a resource has locked its group against moves and stops (behaviours 03 §14.1).
+
+    A lock protects work such as a backup. It does not prevent a failover after a failure.
+    """
     resource_facts = fact.resources if fact is not None else {}
     for resource in view.resources_of.get(group.id, {}).values():
         known = resource_facts.get(resource.id)
@@ -186,6 +192,7 @@ def _decide_stopping_group(
     move = view.intent(group.id).move
     if move is not None and move.cancels and now.cause == "moved":
         return cancel_move(placement_state, now, move, decision_time)
+    # Until the old owner reports the stop, starting the group elsewhere could run it twice (split brain).
     if fact is None or not fact.stopped:
         return NO_CHANGE
     node, reasons = now.to, now.reasons
@@ -252,9 +259,10 @@ def _fail_over(
     group: GroupSpec,
     closed: frozenset[int],
 ) -> DecisionResult:
-    """Decide about a group whose resource has failed for good (behaviours 03 §8.4).
+    """Fail over a group whose resource has failed and has no restarts left (behaviours 03 §8.4).
 
-    The group moves to another node: at once within its failover limit, and after a pause beyond it.
+    Within its failover limit, the group moves immediately. Beyond it, each move waits for a backoff, so that a group
+    that fails everywhere does not flap between nodes.
     """
     view = placement_state.view
     intent, limit = view.intent(group.id), failover_limit(view, group)

@@ -1,4 +1,4 @@
-"""Define the result of a decision about a group, and the functions that make the group's next assignment."""
+"""Define the result of a decision about a group, and the functions that build the group's next assignment."""
 
 from __future__ import annotations
 
@@ -17,41 +17,37 @@ class NewPrimary(LocalValue):
 
 
 class Decision(LocalValue):
-    """Holds a new assignment, and the move request that the assignment fulfils or refuses."""
+    """A new assignment, and the move request that it fulfills or refuses."""
 
     assignment: Assignment
     finishes_move: Move | None = None
     guarded_nodes: tuple[int, ...] = ()
-    """Nodes on whose membership the decision depends.
-
-    The transaction is guarded by the member records of these nodes.
-    """
+    """The nodes whose member records guard the transaction. It must fail if one of them was suspected, declared down
+    or admitted again since the decision."""
     new_primary: NewPrimary | None = None
     removes: bool = False
-    """True if the assignment is deleted, because nothing of a copy runs any more."""
+    """True if the assignment is deleted, because nothing of the clone instance runs any more."""
 
 
 class DecisionResult(LocalValue):
-    """Says what the coordinator decided about one group, or what the group waits for."""
+    """What the coordinator decided about one group, or what the group waits for."""
 
     decisions: tuple[Decision, ...] = ()
     """The new assignment of the group, or new assignments of other groups that make room for the group."""
     waits: tuple[Reason, ...] = ()
     """The reasons why the group does not run on the right node or is not in its desired state."""
     next_check_s: float | None = None
-    """Wall time at which a new decision may have another result; None if the result does not depend on time."""
+    """Wall-clock time at which to re-evaluate the group; None if the result does not depend on time."""
     room_on_node: int = 0
-    """The node on which other groups make room for this group; 0 if no groups make room.
-
-    Until this group starts, groups of lower priority cannot take that room.
-    """
+    """The node on which groups are preempted for this group, or 0. Until this group starts, groups of lower priority
+    cannot take the freed capacity."""
 
 
 NO_CHANGE = DecisionResult()
 
 
 def incarnation_of(view: ClusterView, node: int) -> str:
-    """Return the present incarnation of a node; an empty string if the node has never been admitted."""
+    """Return the current incarnation of a node; an empty string if the node has never been admitted."""
     known = view.authority.members.get(node)
     return known.record.incarnation if known else ""
 
@@ -72,9 +68,9 @@ def first_assignment(
 ) -> Assignment:
     """Return the first assignment of a group.
 
-    Each new assignment of a group has a higher number, and nodes refuse an assignment with a lower number than before.
-    Somebody can restore a deleted group, and nodes may still remember its last number. So the first number comes from
-    the revision of the database, which is always higher than the numbers of all former assignments.
+    Assignment numbers increase, and nodes reject a lower number than they have seen. A deleted group can be restored
+    while nodes still remember its last number. So the first number comes from the store revision, which is higher than
+    the numbers of all previous assignments.
     """
     return Assignment(
         group=group.id,

@@ -1,4 +1,8 @@
-"""Decide when a group returns to a better owner, by its own setting or after a drain (behaviours 03 §9)."""
+"""Decide when a group fails back to a preferred owner, or returns after a drain (behaviours 03 §9).
+
+A failback interrupts a healthy group. So it is opt-in, can be limited to a time window, and can wait until the node has
+been stable.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +17,9 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
 def in_window(start: int, end: int, hour: int) -> bool:
-    """Return True if `hour` lies in the failback window from `start` to `end`.
+    """Return True if `hour` is inside the failback window.
 
-    The failback window may cross midnight. If the start or the end of the window is not set, every hour is allowed
-    (FB-04).
+    The window may cross midnight. If `start` or `end` is unset, or both are equal, every hour is allowed (FB-04).
     """
     if start < 0 or end < 0 or start == end:
         return True
@@ -49,7 +52,11 @@ def failback(
 
 
 def failback_obstacles(view: ClusterView, group: GroupSpec, now: Assignment) -> tuple[Reason, ...]:
-    """Return why the group does not go back to better owners that have not restarted since the group left them."""
+    """Return why the group does not fail back to more preferred owners.
+
+    A manual move, or a failure on such a node, blocks the failback until that node has restarted. Otherwise the
+    failback would undo the move, or repeat the failure.
+    """
     if group.auto_failback_type != 1 or group.locked_from_moving:
         return ()
     owners = group.preferred_owners
@@ -62,10 +69,7 @@ def failback_obstacles(view: ClusterView, group: GroupSpec, now: Assignment) -> 
 
 
 def _not_yet(found: Reason | None) -> DecisionResult:
-    """Leave the group on its node.
-
-    If other groups prevent its return, the result says that the group waits for them.
-    """
+    """Leave the group on its node. If other groups prevent its failback, the result says that it waits for them."""
     if found is None or found.code not in BY_OTHERS:
         return NO_CHANGE
     return DecisionResult(waits=(Reason(code="failback_barred", node=found.node), found))

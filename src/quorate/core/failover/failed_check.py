@@ -1,7 +1,7 @@
 """Move a group away from a node on which one of its checks has failed (decision 0252).
 
-The group leaves only for a node that has tried the check with success *after* it saw the failed result. So if all
-nodes lose their gateway, nothing moves, although they notice the loss at different times. No clocks are compared.
+The group only moves to a node that has passed the check *after* it saw the failed result. So if all nodes lose their
+gateway, nothing moves, although they notice the loss at different times. No clocks are compared.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 def leave_failing_node(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group that runs as it should, if a check has failed on its owner. Return None if no node is better."""
+    """Move a healthy group if a check has failed on its owner. Return None if no node is better."""
     view = placement_state.view
     why = check_obstacle(view, group, now.owner) if failed_reports(view, group, now.owner) else None
     if why is None or group.locked_from_moving:
@@ -43,7 +43,8 @@ def _leave(
 ) -> DecisionResult | None:
     view = placement_state.view
     failed = failed_reports(view, group, now.owner)
-    # A group that came here although the check had failed returns only after a pause to where it could not run.
+    # A group that came here although the check had already failed returns to nodes where it failed only after a
+    # backoff.
     since = min(known.record.failing_since_revision for known in failed.values())
     retry_s = next_try_s(view, group, now, decision_time)
     pauses = view.assignments[group.id].revision > since and decision_time.wall_s < retry_s
@@ -60,7 +61,7 @@ def _leave(
         ends_s = retry_s if tried and retry_s < math.inf else None
         return DecisionResult(waits=(why, *waits), next_check_s=ends_s) if waits else None
     why, *more = gains(view, group, now.owner, best.node)
-    # The best node is awaited. Otherwise the node that answers first would get all groups.
+    # Wait for the best node to confirm. Otherwise the node that responds first would get all groups.
     for gain in (why, *more):
         if not is_confirmed(view, gain, best.node):
             return DecisionResult(waits=(why, Reason(code="check_repeated", node=best.node, subject=gain.subject)))
@@ -71,7 +72,7 @@ def _leave(
 
 
 def would_leave(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return the failed check because of which the group would leave `node` as soon as it runs there, or None."""
+    """Return the failed check that would drive the group off `node` as soon as it runs there, or None."""
     view = placement_state.view
     if not failed_reports(view, group, node):
         return None

@@ -1,6 +1,7 @@
-"""Decide on which node a replicated resource begins, while the cluster knows no data of it (decision 0213).
+"""Choose the node on which a new replicated resource gets its initial data (decision 0213).
 
-The data with which it begins are copied to all other nodes. So every possible owner must first say if it has data.
+The initial data are copied to all other nodes and replace what is there. So every possible owner must first report
+whether it has data.
 """
 
 from __future__ import annotations
@@ -19,11 +20,11 @@ from quorate.core.reasons import node_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
 CREATING: Final = "its data are being prepared"
-"""What people read about a resource while `creates_first_data` is true."""
+"""The status text of a resource while `creates_first_data` is true."""
 
 
 def first_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Reason | None:
-    """Return why a resource must not begin with the data of this node, or with new data there; None if it may."""
+    """Return why a resource must not be initialized on this node, from existing or new data; None if it may."""
     facts, nodes = present_facts(view, spec.id), possible_nodes(view, spec)
     found = [one for one in nodes if one in facts and facts[one].has_data]
     # A node that cannot use the type never reports, and never replaces its data.
@@ -37,7 +38,7 @@ def first_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Rea
 
 
 def waits_for_first_data(view: ClusterView, now: Assignment) -> Reason | None:
-    """Return why the replicated resource of a group cannot begin on its owner; None if it can, or if it has begun."""
+    """Return why a group's replicated resource cannot be initialized on its owner; None if it can, or already was."""
     spec = replicated_resource(view, now.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(now.group)):
         return None
@@ -45,7 +46,7 @@ def waits_for_first_data(view: ClusterView, now: Assignment) -> Reason | None:
 
 
 def creates_first_data(view: ClusterView, spec: ResourceSpec) -> bool:
-    """Return True if the owner creates the data of a new replicated resource, or will do so without any help."""
+    """Return True if the owner is creating the initial data of a replicated resource, or will do so unaided."""
     known = view.assignments.get(spec.group)
     if not spec.is_replicated or spec.id in view.replication or known is None or known.record.phase != "run":
         return False
@@ -59,7 +60,7 @@ def creates_first_data(view: ClusterView, spec: ResourceSpec) -> bool:
 
 
 def first_data_fail(view: ClusterView, now: Assignment) -> bool:
-    """Return True if the owner cannot create the first data, and has said so since a person's last change."""
+    """Return True if the owner has reported, since the user's last change, that it cannot create the initial data."""
     spec = replicated_resource(view, now.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(now.group)):
         return False

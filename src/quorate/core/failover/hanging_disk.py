@@ -1,6 +1,6 @@
-"""Decide if a node is reset because the shared disk of one of its groups hangs (decision 0284).
+"""Decide whether to reset a node because I/O to the shared disk of one of its groups hangs (decision 0284).
 
-The writes that wait in its kernel can still reach the disk. So the group can start elsewhere only after a reset.
+The writes that are queued in its kernel can still reach the disk. So the group can start elsewhere only after a reset.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quorate.model.base import replace
 from quorate.model.resources.workload import wants_online
 
 REPORTS_S: Final = 15.0
-"""Seconds between a node's report of a hanging disk and its reset. If the array hangs, other nodes report meanwhile."""
+"""Seconds between a node's report of a hung disk and its reset. If the array hangs, other nodes report meanwhile."""
 
 
 def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bool:

@@ -1,7 +1,8 @@
-"""Find out which failures of a group still count, and how many failovers are left (behaviours 03 §8.4).
+"""Determine which failures of a group still count, and how many failovers are left (behaviours 03 §8.4).
 
-If somebody brings a group online, all its earlier failures and failovers stop counting. The coordinator, explanations
-and waiting commands all ask this module, so that none of them acts on a failure that was cleared.
+The limit keeps a group that fails on every node from flapping between them. Starting a group clears its earlier
+failures and failovers. The coordinator, explanations and waiting commands all use this module, so that none of them
+acts on a cleared failure.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSpec, Reason, wants_online
 
 PAUSES_KEPT: Final = 32
-"""So many failovers beyond the limit are remembered. More would not make the pause longer."""
+"""How many failovers beyond the limit are remembered. More would not lengthen the backoff."""
 
 
 def reason_to_leave(fact: GroupFact | None, intent: GroupIntent) -> Reason | None:
@@ -42,9 +43,9 @@ def recent_failovers(view: ClusterView, group: GroupSpec, now: Assignment, time:
 
 
 def next_failover_s(view: ClusterView, group: GroupSpec, now: Assignment, time: DecisionTime) -> float:
-    """Return the wall time from which the group may fail over again; infinity if its settings forbid that.
+    """Return the wall-clock time from which the group may fail over again; infinity if its settings forbid it.
 
-    Beyond the limit, failovers have the pauses of late retries between them (decision 0271).
+    Beyond the limit, failovers use the same backoff as late retries (decision 0271).
     """
     recent, limit = recent_failovers(view, group, now, time), failover_limit(view, group)
     if len(recent) < limit:
@@ -56,9 +57,10 @@ def next_failover_s(view: ClusterView, group: GroupSpec, now: Assignment, time: 
 
 
 def failover_pause_s(view: ClusterView, group: GroupSpec, before: int = PAUSES_KEPT) -> float:
-    """Return the pause after `before` failovers beyond the limit, in seconds. The default gives the longest pause.
+    """Return the backoff after `before` failovers beyond the limit, in seconds. The default gives the maximum.
 
-    The pause is infinite if a critical resource allows no late retries. Quick retries never make a group flap.
+    It is infinite if a critical resource allows no late retries. It is at least `FIRST_RETRY_S`, so that a short retry
+    period cannot make a group flap.
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (

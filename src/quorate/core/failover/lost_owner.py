@@ -1,6 +1,7 @@
 """Decide about a group whose owner was lost or came back as a new incarnation (behaviours 03 §8.5 and §12).
 
-`decide` calls this module only if the proof that nothing runs on the lost owner is as strong as the group requires.
+`decide` calls this module only if the proof that nothing runs on the lost owner is as strong as the group requires. The
+group therefore needs no *stop* assignment, and can go directly to a new owner.
 """
 
 from __future__ import annotations
@@ -21,9 +22,8 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason, want
 ADMITTED_WITHIN_S: Final = 10.0
 """Seconds after which groups stop waiting for a node that asks to be admitted.
 
-Normally a node is up within a second after it asked to be admitted. If the node is not up after 10 s, its heartbeats
-are blocked, or it has another release.
-"""
+Normally a node is up within a second of its join request. If it is not up after 10 s, its heartbeats are blocked, or
+it has another release."""
 
 
 def after_loss(
@@ -66,7 +66,7 @@ def _may_be_lost_too(
 ) -> bool:
     """Return True if the group should wait until `node` is heard or declared down.
 
-    A group that is given to a lost node needs its proof for that node, too, and so perhaps a person.
+    If the group were assigned to a lost node, it would need its proof for that node too, and so perhaps an operator.
     """
     view = placement_state.view
     owner = view.authority.members.get(now.owner)
@@ -84,7 +84,10 @@ def _proof(placement_state: PlacementState, node: int) -> str:
 
 
 def _cold(placement_state: PlacementState, group: GroupSpec) -> bool:
-    """Return True if the group has had no new assignment since the cluster was formed (behaviours 03 §12)."""
+    """Return True if the group has had no new assignment since the cluster was formed (behaviours 03 §12).
+
+    The cold-start settings apply only to this first placement, not to later failovers.
+    """
     formed, known = placement_state.view.formed, placement_state.view.assignments.get(group.id)
     return formed is not None and known is not None and known.revision < formed.revision
 
@@ -97,7 +100,10 @@ def _asked_since_forming(placement_state: PlacementState, group: GroupSpec) -> b
 def wait_after_forming(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Let the group wait for its preferred node or last owner if it may still come back (ClusterGroupWaitDelay)."""
+    """After a cold start, let the group wait for its preferred node or last owner, which may still be booting.
+
+    Otherwise the first node that is up would get all groups (ClusterGroupWaitDelay).
+    """
     view = placement_state.view
     formed, cluster = view.formed, view.cluster
     if (
@@ -110,12 +116,12 @@ def wait_after_forming(
     node = group.preferred_owners[0] if group.preferred_owners else now.owner
     delay_s: float = cluster.record.cluster_group_wait_delay_s
     if formed.record.machine_kept_running:
-        delay_s = min(delay_s, ADMITTED_WITHIN_S)  # every living node asks at once, because it need not boot
+        delay_s = min(delay_s, ADMITTED_WITHIN_S)  # every live node joins immediately, because it need not boot
     until_s = next_check_s = decision_time.as_past(formed.record.at_s) + delay_s
     asked_s = decision_time.joining_since_s.get(node)
     if asked_s is not None:
         until_s = min(until_s, asked_s + ADMITTED_WITHIN_S)
-        # decide again soon: if the heartbeats of the node are blocked, no change of the database starts a new decision
+        # Poll: if the node's heartbeats are blocked, no change in the store triggers a new decision.
         next_check_s = min(until_s, decision_time.wall_s + 1.0)
     if is_blocked_from_joining(view, node):
         return None

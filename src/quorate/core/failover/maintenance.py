@@ -1,9 +1,8 @@
 """Find the maintenance that covers a group.
 
-While a group is in maintenance, the cluster does not start, stop or move it by itself.
-
-The maintenance can be set for the group, for its owner, or for the whole cluster, and is looked up in this order. A
-maintenance whose time is over does not count any more, even if its record still exists.
+While a group is in maintenance, the cluster does not start, stop or move it by itself. Maintenance can be set for the
+group, for its owner, or for the whole cluster, and is looked up in this order. An expired maintenance does not count,
+even if its record still exists.
 """
 
 from __future__ import annotations
@@ -37,15 +36,15 @@ def in_maintenance(view: ClusterView, group: str, owner: int, wall_s: float) -> 
 
 
 def maintenance_end_s(view: ClusterView, group: str, owner: int, wall_s: float) -> float | None:
-    """Return the wall time at which the group's maintenance ends by itself; None if it does not end by itself."""
+    """Return the wall-clock time at which the group's maintenance expires; None if it does not."""
     covered = find_maintenance(view, group, owner, wall_s)
     return covered[1].until_s or None if covered is not None else None
 
 
 def next_node_maintenance_end_s(view: ClusterView, wall_s: float) -> float | None:
-    """Return the wall time at which the next maintenance of any node ends by itself; None if no maintenance does.
+    """Return the wall-clock time at which the next node maintenance expires; None if none does.
 
-    A node takes groups again after its maintenance.
+    The node can then take groups again.
     """
     kept = (known.record.maintenance for known in view.node_intents.values())
     return min((one.until_s for one in kept if one is not None and one.until_s > wall_s), default=None)

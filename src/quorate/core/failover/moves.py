@@ -1,7 +1,7 @@
-"""Decide about requested moves (behaviours 03 §10), returns after failed moves, and owners that cannot run a group.
+"""Decide about requested moves (behaviours 03 §10), rollbacks of failed moves, and unfit owners.
 
-A requested move is begun, refused with a reason, queued or cancelled. A move does not count for the failover limit. A
-move changes the node on which the group runs, but no setting of the group.
+A requested move is started, refused with a reason, queued or cancelled. It is no sign of a faulty group, so it does not
+count toward the failover limit. A move changes the node on which the group runs, but none of its settings.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from quorate.model.resources.workload import (
 def decide_move(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, move: Move, decision_time: DecisionTime
 ) -> DecisionResult:
-    """Begin a requested move, refuse it, or let it wait."""
+    """Start a requested move, refuse it, or queue it."""
     view = placement_state.view
     why = Reason(code="move_requested", node=move.to, subject=move.author, detail=move.reason)
     if move.starts:
@@ -62,6 +62,7 @@ def decide_move(
         return assignment_result(on_hold, now.owner, finishes_move=move)
     if found is not None or target == now.owner:
         return _finish_request(now, move, (why, found or Reason(code="already_there", node=target)))
+    # Block the failback to the preferred owners until they restart. Otherwise it would undo this move.
     stay = tuple(
         Reason(code="moved_by_hand", node=node, detail=incarnation_of(view, node)) for node in group.preferred_owners
     )
@@ -127,7 +128,7 @@ def cancel_move(
 def return_after_failed_move(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group back if it did not come online after a move, and if the move should end with this return."""
+    """Move a group back if it did not come online after a move that is to be rolled back on failure."""
     home = now.returns_to
     why = _failed_start(placement_state.view, now) if home and home != now.owner else None
     if why is None or objection(placement_state, group, home) is not None:
@@ -140,9 +141,9 @@ def return_after_failed_move(
 
 
 def _failed_start(view: ClusterView, now: Assignment) -> Reason | None:
-    """Return why the group has not come online on its owner for good; None if it has, or if it still can.
+    """Return why the group has definitely failed to start on its owner; None if it is online, or still may be.
 
-    Some failures cause no failover, for example that of a resource on probation. The group goes back after these, too.
+    Some failures cause no failover, for example that of a resource on probation. The group returns after these, too.
     """
     fact, intent = view.fact(now), view.intent(now.group)
     if (why := reason_to_leave(fact, intent)) is not None:
@@ -159,9 +160,10 @@ def _failed_start(view: ClusterView, now: Assignment) -> Reason | None:
 
 
 def finish_successful_move(now: Assignment) -> DecisionResult:
-    """Finish a successful move, so that later failures do not return the group to its former node.
+    """Finish a successful move, so that later failures do not return the group to its previous node.
 
-    The search for a node that can start the group has interrupted no service, so it does not use up the failover limit.
+    Failed starts while searching for a working node interrupted no service, so they do not count toward the failover
+    limit.
     """
     failovers = tuple(at for at in now.failovers if at not in now.failed_starts)
     return assignment_result(replace(now, returns_to=0, failovers=failovers, failed_starts=()), now.owner)

@@ -1,7 +1,7 @@
-"""Put groups on hold, end their holds, and let groups of lower priority make room (behaviours 03 §8.2, §11).
+"""Put groups on hold, release them, and preempt groups of lower priority (behaviours 03 §8.2, §11).
 
-A group is on hold if a setting forbids its start, if no node has room, or if it must keep away from other groups. Every
-hold has a reason. A hold because of a setting ends when somebody asks for the group. A hold because of other groups
+A group is on hold if a setting forbids its start, if no node has capacity, or if anti-affinity excludes every node.
+Every hold has a reason. A hold caused by a setting ends when a user starts the group. A hold caused by other groups
 ends as soon as a node can take the group. The owner stops all resources of a group on hold.
 """
 
@@ -17,7 +17,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupFact, GroupSpec, Reason, wants_online
 
 BY_SETTING: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
-"""The reasons for a hold that ends only when somebody asks for the group, because a setting caused the hold."""
+"""The reasons for a hold that a setting caused. Such a hold ends only when a user starts the group."""
 
 
 def without_room(
@@ -30,8 +30,8 @@ def without_room(
 ) -> DecisionResult:
     """Decide about a group that no node can take now.
 
-    Groups of lower priority make room for the group. Until there is room, the group is on hold on a node that is up, or
-    stays on its present node.
+    Groups of lower priority are preempted for it. Until there is capacity, the group is on hold on a node that is up,
+    or stays on its current node.
     """
     made_room, room_on_node = _preempted(placement_state, group, decision_time)
     _, against = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({now.owner}))
@@ -58,12 +58,12 @@ def on_hold(
         return assignment_result(
             run_assignment(view, now, now.owner, "released", (Reason(code="not_wanted"),), decision_time), now.owner
         )
-    by_hand = intent.clear_failures != now.clear_failures  # somebody asked for the group after it was put on hold
+    by_hand = intent.clear_failures != now.clear_failures  # a user started the group after it was put on hold
     setting = next((reason for reason in now.reasons if reason.code in BY_SETTING), None)
     if setting is not None and not by_hand:
         return DecisionResult(waits=(setting,))
     if fact is None or not fact.stopped:
-        return NO_CHANGE  # a group on hold must be stopped before it can go to another node
+        return NO_CHANGE  # the owner must report the stop first, or the group could run on two nodes
     best, against = choose(placement_state, group, "place", owner=now.owner)
     if best is None:
         made_room, room_on_node = _preempted(placement_state, group, decision_time)
@@ -78,9 +78,9 @@ def on_hold(
 def _preempted(
     placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
 ) -> tuple[tuple[Decision, ...], int]:
-    """Return the decisions that put groups of lower priority on hold to make room, and the node with the room.
+    """Return the decisions that preempt groups of lower priority, and the node on which they free capacity.
 
-    The result is empty if groups of lower priority cannot make enough room.
+    The result is empty if preemption cannot free enough.
     """
     view, room = placement_state.view, room_for(placement_state, group)
     if room is None:

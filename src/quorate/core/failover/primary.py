@@ -1,11 +1,12 @@
-"""Choose the node on which the replica of a group becomes primary (decision 0202).
+"""Choose the node whose replica is promoted to primary (decision 0202).
 
-A group with a replicated resource never goes directly from one owner to another. It first gets an assignment of the
-phase *choose*, under which nothing of the group runs. The replicas then report what they have under the number of this
-assignment. `core.replication.choice` says when the reports are enough, and which replica has everything.
+A group with a replicated resource never goes directly from one owner to another, because the new owner's replica may
+lack acknowledged changes. It first gets an assignment of the phase *choose*, under which nothing of the group runs. The
+replicas then report their positions under the number of this assignment. `core.replication.choice` says when there are
+enough reports, and which replica has every change.
 
-If reports are missing for long, a person can decide to go on without them (`GroupIntent.accepted_loss`). The property
-`acceptable_loss` of a resource decides that in advance.
+If reports stay missing, an operator can continue without them (`GroupIntent.accepted_loss`). The resource property
+`acceptable_loss` decides that in advance.
 """
 
 from __future__ import annotations
@@ -47,10 +48,10 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason, Reso
 
 
 def choose_before_run(view: ClusterView, group: GroupSpec, now: Assignment, result: DecisionResult) -> DecisionResult:
-    """Let the replicas report first, if a decision gives the group to another owner or to a new incarnation.
+    """Insert the phase *choose* if a decision gives the group to another owner or to a new incarnation.
 
-    The owner of a group on hold did not have to be the primary, so the replicas report also when the hold ends.
-    They also report if the owner has lost its data.
+    The replicas also report when a hold ends, because the owner of a group on hold need not have been the primary, and
+    if the owner has lost its data.
     """
     spec = replicated_resource(view, group.id)
     if spec is None or spec.id not in view.replication:
@@ -72,8 +73,8 @@ def leave_lost_data(
 ) -> DecisionResult | None:
     """Stop a group whose owner has lost the data of its replica, so that the cluster chooses another primary.
 
-    Such an owner never starts the resource, so no failure would move the group. The group also stops if no other node
-    can take it now, because a person can accept a loss only during a choice.
+    Such an owner never starts the resource, so no failure would move the group. The group stops even if no other node
+    can take it now, because an operator can accept data loss only in the phase *choose*.
     """
     view = placement_state.view
     spec, why = replicated_resource(view, group.id), primary_data_lost(view, now)
@@ -113,7 +114,7 @@ def choose_primary(
 ) -> DecisionResult:
     """Give the group to the node whose replica has every acknowledged change, as soon as that is certain.
 
-    If the loss of changes was accepted, the newest replica that has answered is enough.
+    If data loss was accepted, the most advanced replica that has reported is enough.
     """
     view = placement_state.view
     found = replica_answers(view, now)
@@ -142,9 +143,9 @@ def _with_newest_replica(
     accepted: Reason | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Give the group to the node with the newest replica, if this node may run the group.
+    """Give the group to the node with the most advanced replica, if that node may run the group.
 
-    `accepted` says who has accepted the loss of changes. It is None if no change is lost.
+    `accepted` says who has accepted data loss. It is None if no change is lost.
     """
     view = placement_state.view
     policy = policy_of(view, found.spec)
@@ -177,10 +178,9 @@ def _with_newest_replica(
 def _accepted_loss(view: ClusterView, spec: ResourceSpec, now: Assignment) -> Reason | None:
     """Return why changes may be lost under this assignment; None if the group must wait for the missing replicas.
 
-    The decision of a person holds only if it is proved that each former primary has ended. A former primary that is
-    only paused could acknowledge more changes when it wakes up, and the person has not accepted their loss. The setting
-    `acceptable_loss` covers these changes, too. So it needs no stronger proof than the one that the group requires
-    before it leaves a lost owner.
+    An operator's decision holds only if each previous primary is proved to have stopped. A primary that is only paused
+    could acknowledge more changes when it resumes, and the operator has not accepted their loss. The setting
+    `acceptable_loss` covers those changes too, so it needs no stronger proof than the group requires anyway.
     """
     if spec.acceptable_loss == "any":
         return Reason(code="loss_acceptable", subject=spec.name)

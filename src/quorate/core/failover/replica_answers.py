@@ -1,4 +1,4 @@
-"""Collect what the replicas of a group have answered while the cluster chooses a primary (decision 0202)."""
+"""Collect the positions that a group's replicas report while the cluster chooses a primary (decision 0202)."""
 
 from __future__ import annotations
 
@@ -15,27 +15,25 @@ from quorate.model.resources.replication import Position, ReplicaFact, Replicati
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 ANSWER_WITHIN_S: Final = 30.0
-"""How long a replica on a node that is up gets to answer, before the group goes on without it.
+"""How long a replica on a node that is up has to report, before the group continues without it.
 
-A replica answers within a second. After a crash of its machine, it needs longer, because it first processes its log.
-"""
+A replica reports within a second. After a crash of its machine it needs longer, because it first replays its log."""
 
 MEMBERS_ANSWER_WITHIN_S: Final = 1.0
-"""How long the choice waits for working replicas whose answers it does not need.
+"""How long the choice waits for healthy replicas whose reports it does not need.
 
-In a planned move, the former primary can answer first. Without the other answers, it would be chosen again, or the new
-primary would rely on it alone, and wait for its restart.
-"""
+In a switchover, the previous primary can report first. Without the other reports, it would be chosen again, or the
+new primary would have it as its only standby, and wait for its restart."""
 
 
 class ReplicaAnswers(LocalValue, kw_only=True):
-    """What the replicas of one resource have answered under the present assignment."""
+    """The positions that the replicas of one resource have reported under the current assignment."""
 
     spec: ResourceSpec
     record: ReplicationRecord
     positions: Mapping[int, Position]
     missing: tuple[MissingAnswers, ...]
-    """Which answers are missing before a primary with every acknowledged change can be chosen."""
+    """The reports that are missing before a primary with every acknowledged change can be chosen."""
 
 
 def replicated_resource(view: ClusterView, group: str) -> ResourceSpec | None:
@@ -44,9 +42,9 @@ def replicated_resource(view: ClusterView, group: str) -> ResourceSpec | None:
 
 
 def replica_answers(view: ClusterView, now: Assignment) -> ReplicaAnswers | None:
-    """Return the answers under the assignment `now` of the phase *choose*; None if nothing is replicated.
+    """Return the reports under the assignment `now` of the phase *choose*; None if nothing is replicated.
 
-    Only nodes that are up count: a replica that has reported and then died cannot be chosen any more.
+    Only nodes that are up count: a replica that has reported and then died can no longer be chosen.
     """
     spec = replicated_resource(view, now.group)
     known = view.replication.get(spec.id) if spec is not None else None
@@ -62,7 +60,7 @@ def replica_answers(view: ClusterView, now: Assignment) -> ReplicaAnswers | None
 def late_answers_until_s(
     view: ClusterView, now: Assignment, found: ReplicaAnswers, decision_time: DecisionTime
 ) -> float:
-    """Return until when a silent replica on a node that is up may still answer, as wall time; 0.0 if there is none."""
+    """Return the wall-clock deadline for replicas that are up but have not reported; 0.0 if there are none."""
     up, facts = view.authority.up(), view.replicas.get(found.spec.id, {})
     silent = (
         node
@@ -79,9 +77,9 @@ def late_answers_until_s(
 
 
 def awaits_members(view: ClusterView, found: ReplicaAnswers, cause: str) -> bool:
-    """Return True if a replica has not answered yet, although it works and has followed the former primary.
+    """Return True if a healthy standby of the previous primary has not reported yet.
 
-    After a planned move, the former primary counts, too. Otherwise the new one would begin without this standby.
+    After a switchover, the previous primary counts too. Otherwise the new one would start without this standby.
     """
     members = {node for one in found.record.durability[-1:] for node in one.setting.members}
     members |= {one.primary for one in found.record.durability[-1:] if cause in {"moved", "drained", "failback"}}
@@ -117,7 +115,7 @@ def primary_data_lost(view: ClusterView, now: Assignment) -> Reason | None:
 
 
 def present_facts(view: ClusterView, resource: str) -> dict[int, ReplicaFact]:
-    """Return the reports of all nodes that are up, each in its present incarnation."""
+    """Return the replica statuses of all nodes that are up, each from its current incarnation."""
     up = view.authority.up()
     return {
         node: known.record

@@ -1,4 +1,4 @@
-"""Find the nodes for which only a person could give the proof that a group requires (design §4).
+"""Find the nodes for which only an operator could give the proof that a group requires (design §4).
 
 The cluster status shows these nodes.
 """
@@ -19,7 +19,7 @@ def lacks_secrets(device: FenceDevice) -> tuple[str, ...]:
 
 
 def has_automatic_proof(view: ClusterView, node: int, level: ProofLevel) -> bool:
-    """Return True if the cluster can get proof of that level for a lost `node` without the help of a person."""
+    """Return True if the cluster can get proof of this level for a lost `node` without an operator."""
     # A fence device gives the strongest proof, but it does not work without its password.
     if any(not any(lacks_secrets(device) for device in level) for level in levels_of(view, node)):
         return True
@@ -29,7 +29,7 @@ def has_automatic_proof(view: ClusterView, node: int, level: ProofLevel) -> bool
 
 
 def nodes_without_automatic_proof(view: ClusterView, group: str) -> tuple[int, ...]:
-    """Return the nodes that may own the group but for which the required proof would need a person."""
+    """Return the possible owners of the group for which the required proof would need an operator."""
     level = required_level(view, group)
     if level == "lease":
         return ()

@@ -1,9 +1,9 @@
 """Decide whether the proof for a lost owner is strong enough for its groups to start elsewhere (design §4).
 
-Every silent node is declared down in the same way, and its member record says by which proof. A group may require a
-stronger proof than the one in the member record. Such a group keeps its lost owner until the record gets a stronger
-proof, or until the node is back in a new incarnation. A node is admitted only after all resources of its former
-incarnation have ended (design §4 rule 13).
+Every silent node is declared down in the same way, and its member record names the proof. A group may require a
+stronger one. Such a group keeps its lost owner until the record gets a stronger proof, or until the node is back in a
+new incarnation. A node is admitted only after all resources of its previous incarnation have stopped (design §4 rule
+13).
 """
 
 from __future__ import annotations
@@ -27,14 +27,13 @@ STRENGTH: Final[dict[Proof, int]] = {
     "fenced": 2,
     "confirmed": 2,
 }
-"""How strong each proof is, as an index of `PROOF_LEVELS`.
+"""The strength of each proof, as an index into `PROOF_LEVELS`.
 
-The proofs *released* and *ended* are strong, because the sentinel has seen that all resources on its node ended.
-"""
+*released* and *ended* are strong, because the node's sentinel has verified that all its resources stopped."""
 
 
 class MissingProof(LocalValue):
-    """Says which proof a group requires, because the proof for its lost owner is weaker."""
+    """The proof that a group requires, and the weaker one that exists for its lost owner."""
 
     node: int
     proof: Proof
@@ -47,7 +46,7 @@ def meets(proof: Proof, level: ProofLevel) -> bool:
 
 
 def proof_for_resource(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
-    """Return the proof that the type of a resource requires. Only the nodes know the form of a systemd unit."""
+    """Return the proof level that a resource requires. For a systemd unit, it depends on what the nodes report."""
     if _is_on_replicated_disk(view, spec):
         return "lease"  # each node writes to its own disk (decision 0267)
     return "watchdog" if spec.required_proof == "lease" and need_of_stop(view, spec) else spec.required_proof
@@ -83,11 +82,11 @@ def missing_proof(view: ClusterView, group: str) -> MissingProof | None:
 
 
 def missing_proofs_for_loss(view: ClusterView, group: str) -> tuple[MissingProof, ...]:
-    """Return the missing proofs for the lost nodes on which a former primary of the group may still run.
+    """Return the missing proofs for the lost nodes on which a previous primary of the group may still run.
 
-    A primary without replicas acknowledges changes alone. If it was only paused, it does so when it wakes up, and no
-    sealed replica can prevent that. So an expired lease is not enough before changes are given up. The owner of the
-    group says nothing about the primary, because a group on hold can get another owner.
+    A primary without standbys acknowledges changes alone. If it was only paused, it does so again when it resumes, and
+    no sealed replica can prevent that. So an expired lease is not enough to accept data loss. The group's owner need
+    not be the primary, because a group on hold can get another owner.
     """
     found = (view.replication.get(resource) for resource in view.resources_of.get(group, {}))
     nodes = {one.primary for known in found if known is not None for one in known.record.durability}
@@ -100,10 +99,10 @@ def missing_proofs_for_loss(view: ClusterView, group: str) -> tuple[MissingProof
 
 
 def groups_that_need_proof(view: ClusterView, node: int) -> tuple[str, ...]:
-    """Return the ids of the groups for which a stronger proof that nothing runs on `node` is useful.
+    """Return the ids of the groups that would benefit from a stronger proof that nothing runs on `node`.
 
-    These are the groups that wait for the proof, and those with a former primary on this node. If replicas are missing,
-    nobody can accept the loss of their changes without the proof.
+    These are the groups that wait for the proof, and those with a previous primary on this node. If replicas are
+    missing, data loss cannot be accepted without the proof.
     """
     former = {group for group in view.groups if any(one.node == node for one in missing_proofs_for_loss(view, group))}
     return tuple(sorted(former.union(groups_waiting_for_proof(view, node))))

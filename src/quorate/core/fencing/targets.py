@@ -1,9 +1,9 @@
 """Decide which nodes must be fenced, which node calls the fence agents, and with which devices in which order.
 
 The rules are design §4 rule 10 and decision 0061. A node is fenced because of the suspicion in its record, so never
-before the suspicion was committed. The author of the suspicion calls the fence agents. If the author is lost, the
-coordinator calls the fence agents. If both the author and the coordinator call an agent, the node is fenced twice,
-which does no harm.
+before the suspicion was committed. The author of the suspicion calls the fence agents, and so does the coordinator, in
+case the author is lost. The node may then be fenced twice, which does no harm.
+
 `node.tasks.fencing` calls the fence agents for the nodes that this module returns.
 """
 
@@ -29,7 +29,7 @@ Level = tuple[FenceDevice, ...]
 
 
 class Target(LocalValue):
-    """Names a node that must be fenced, with its incarnation and the suspicion against it."""
+    """A node that must be fenced, with its incarnation and the suspicion against it."""
 
     node: int
     incarnation: str
@@ -71,9 +71,9 @@ def targets(view: ClusterView, me: int, *, leads: bool) -> tuple[Target, ...]:
 
 
 def _is_back(view: ClusterView, record: MemberRecord) -> bool:
-    """Return True if a suspected node runs again and asks to be admitted.
+    """Return True if a suspected node is running again and asks to be admitted.
 
-    If the node is back, all resources of its former incarnation have ended.
+    All resources of its previous incarnation have then stopped.
     """
     join_request = view.authority.joins.get(record.node)
     return join_request is not None and join_request.record.incarnation != record.incarnation
@@ -82,9 +82,9 @@ def _is_back(view: ClusterView, record: MemberRecord) -> bool:
 def wait_before_fencing_s(view: ClusterView, target: Target, timings: Timings) -> float:
     """Return how long a node must have been suspected before a fence agent is called, in seconds.
 
-    If only the heartbeats of a node are blocked, the node is alive and clears the suspicion through the database. The
-    node has the time of two commits to clear the suspicion. A node whose heartbeats have been blocked for a long time
-    has the length of its lease. After the lease, the node has cleared the suspicion, or runs nothing.
+    If only its heartbeats are blocked, the node is alive and clears the suspicion through the store. It gets two commit
+    timeouts for that. A node whose heartbeats have long been blocked gets one lease time. After that, it has cleared
+    the suspicion, or runs nothing.
     """
     if not target.suspicion:
         return 0.0
@@ -95,8 +95,7 @@ def wait_before_fencing_s(view: ClusterView, target: Target, timings: Timings) -
 def action_in(level: Level, device: FenceDevice) -> FenceAction:
     """Return the action for a fence device: its configured action, or *off* if its level has several devices.
 
-    If a node has two power supplies, both are switched off. If they were switched off and on one after the other, the
-    node would always have power.
+    A node with two power supplies must lose both. If they were power-cycled one after the other, it would never be off.
     """
     return device.action if len(level) == 1 else "off"
 
@@ -114,10 +113,9 @@ def is_still_target(view: ClusterView, target: Target) -> bool:
 
 
 def is_unchanged(record: MemberRecord, target: Target) -> bool:
-    """Return True if the record still shows the incarnation of the target and the suspicion against it.
+    """Return True if the record still shows the target's incarnation and the suspicion against it.
 
-    For a target without a suspicion, the record must say that the node is down, without a fence device or a person as
-    proof.
+    For a target without a suspicion, the record must say that the node is down, and have no attestation.
     """
     suspicion = record.suspicion
     if not target.suspicion:

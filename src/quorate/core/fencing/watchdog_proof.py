@@ -1,12 +1,11 @@
 """Decide when the watchdog of a lost node has certainly reset it (design §4 rule 7, decision 0066).
 
-A sentinel signals its watchdog only while its lease is valid or after all resources have ended. So when a node is
-declared down because its lease is over, its watchdog certainly gets no signal any more. One time-out later, on the
-coordinator's clock, the watchdog has reset the node. The coordinator then writes the proof *watchdog* instead of *lease
-over* into the node's record. Groups that require no more than the end of the lease have moved long before.
+A sentinel feeds its watchdog only while its lease is valid or after all resources have stopped. So if resources still
+run on a node that was declared down because its lease expired, its watchdog is no longer fed. One timeout later, on the
+coordinator's clock, the watchdog has reset the node. The coordinator then replaces the proof *lease over* with
+*watchdog* in the node's record. Groups that only require an expired lease have moved long before.
 
-Each node reports the time-out of its watchdog, for its present incarnation. A new coordinator counts the time-out from
-the beginning.
+Each node reports its watchdog timeout for its current incarnation. A new coordinator restarts the timer.
 """
 
 from __future__ import annotations
@@ -22,19 +21,19 @@ Transaction = tuple[tuple[Guard, ...], tuple[Put, ...]]
 
 
 def timeout_of(view: ClusterView, node: int, incarnation: str) -> float:
-    """Return the time-out of the node's watchdog in `incarnation`, in seconds; 0.0 if no watchdog was armed."""
+    """Return the node's watchdog timeout in `incarnation`, in seconds; 0.0 if no watchdog was armed."""
     known = view.watchdogs.get(node)
     return known.record.timeout_s if known is not None and known.record.incarnation == incarnation else 0.0
 
 
 class WatchdogClocks:
-    """Measures, on the coordinator, when the watchdog of each lost node has certainly reset it."""
+    """The coordinator's timers that say when the watchdog of each lost node has certainly reset it."""
 
     def __init__(self) -> None:
         self._begun: dict[tuple[int, str], float] = {}
 
     def forget(self) -> None:
-        """Forget how long the watchdogs of lost nodes have run, because this node is not coordinator any more."""
+        """Discard all timers, because this node is no longer the coordinator."""
         self._begun.clear()
 
     def step(self, view: ClusterView, now: float) -> tuple[Transaction, float | None]:

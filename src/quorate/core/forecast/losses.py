@@ -1,9 +1,9 @@
 """Predict what would happen if a node, a site or the quorum resource were lost.
 
-The lost nodes are declared down in a copy of the replica. Each lost node gets the strongest proof that is available
-without a person: from its fence device, its watchdog, or its lease. If the coordinator is lost, another node that is up
-takes over its role. Without a majority of the database no node can decide, so the groups of lost nodes do not start
-again. The groups on other nodes run on only if these nodes can still renew their leases.
+The lost nodes are declared down in a copy of the cache. Each gets the strongest proof that needs no operator: from its
+fence device, its watchdog, or its lease. If the coordinator is lost, another node that is up takes over its role.
+Without quorum no node can decide, so the groups of lost nodes do not restart. The groups on other nodes keep running
+only if those nodes can still renew their leases.
 """
 
 from __future__ import annotations
@@ -24,20 +24,19 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 
 
 class Loss(LocalValue):
-    """Says what would happen if the voters in `lost` were lost."""
+    """The predicted result of losing the voters in `lost`."""
 
     lost: tuple[int, ...]
     keeps_majority: bool
     prediction: Prediction
     further: int
-    """How many more voters may be lost after this loss, whichever they are; negative if the majority is lost
-    already."""
+    """How many more voters, whichever they are, may be lost after this loss; negative if quorum is already lost."""
     missing_proof: tuple[str, ...]
-    """Ids of the groups that would wait until somebody proves that a lost node is off."""
+    """Ids of the groups that would wait until an operator confirms that a lost node is off."""
     moved: tuple[ForecastStep, ...]
     """One step for each group that would move, go on hold, offline or online: its first and its final state."""
     commits_wait: tuple[str, ...]
-    """Ids of the groups that would keep their primary, but lose a replica without which their commits wait."""
+    """Ids of the groups that would keep their primary, but lose a standby without which their commits block."""
 
 
 def loss_of(
@@ -105,7 +104,7 @@ def _moved(before: ClusterView, after: ClusterView, found: Prediction) -> Iterat
 
 
 def writes_of_loss(view: ClusterView, lost: set[int]) -> list[tuple[str, bytes]]:
-    """Return the records with which the cluster would declare these nodes down, by key."""
+    """Return the writes, as (key, value), with which the cluster would declare these nodes down."""
     up = view.authority.up()
     made: list[tuple[str, bytes]] = []
     for node in sorted(lost & up.keys()):

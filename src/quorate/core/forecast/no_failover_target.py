@@ -1,12 +1,11 @@
 """Find the groups that no other node could take if their node were lost, for the cluster status.
 
-The result is the same as that of `quorate forecast`, because `losses` decides both. In a large cluster, forecasts for
-all nodes would take too long. There, each group is checked by itself: this search ignores that several groups may need
-the same room, or that moves of other groups may make room.
+The result is the same as that of `quorate forecast`, because both use `losses`. In a large cluster, forecasts for all
+nodes would take too long, so each group is checked in isolation. That search ignores that several groups may compete
+for the same capacity, or that moves of other groups may free some.
 
-The search checks groups of higher priority first, and tries emptier nodes first. Groups of one owner with the same
-demands are checked only once. If a group must share a node with other groups of its owner, it would move together with
-them.
+The search checks groups of higher priority first, and tries less loaded nodes first. Groups of one owner with the same
+requirements are checked only once. Groups that must be colocated are assumed to move together.
 """
 
 from __future__ import annotations
@@ -26,14 +25,14 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import GroupSpec, wants_online
 
 MAX_FORECASTS: Final = 1000
-"""If the number of nodes times the number of groups is larger, the search replaces the forecasts. So many forecasts of
-one group take a tenth of a second, or about a second if all nodes are full."""
+"""The limit for nodes times groups, above which the search replaces the forecasts. That many take a tenth of a
+second, or about a second if all nodes are full."""
 MAX_CHECKS: Final = 20_000
-"""How many nodes, and groups on them, one search may check. So many checks take at most a third of a second."""
+"""How many nodes, and groups on them, one search may check. That takes at most a third of a second."""
 
 
 class GroupsWithoutTarget(LocalValue):
-    """Says, for each node that is up, which groups would be offline after its loss, because no node could run them."""
+    """For each node that is up: the groups that would be offline after its loss, because no node could run them."""
 
     without: dict[int, tuple[str, ...]]
     not_checked: int
@@ -43,8 +42,8 @@ class GroupsWithoutTarget(LocalValue):
 def find_groups_without_target(view: ClusterView, decision_time: DecisionTime) -> GroupsWithoutTarget:
     """Return the groups that would be offline after the loss of their node or of another one.
 
-    Groups that wait for a person by design are left out: their priority is 0, or they require a proof that only a
-    person can give. A lost majority is left out, too, because the status has an own problem for it.
+    Groups that wait for an operator by design are left out: their priority is 0, or they require a proof that only an
+    operator can give. Loss of quorum is left out too, because the status reports it separately.
     """
     up = view.authority.up().keys() & view.nodes.keys()
     if len(up) * len(view.groups) > MAX_FORECASTS:
@@ -84,12 +83,12 @@ def search_groups_without_target(view: ClusterView, wall_s: float, max_checks: i
 
 @dataclass(slots=True)
 class _TargetSearch:
-    """Holds the results that one search for groups without another node has found so far."""
+    """The state of one search for groups without a failover target."""
 
     placement_state: PlacementState
     checks_left: int
     nodes: list[int] = field(init=False)
-    """Nodes that can take groups, emptier ones first."""
+    """Nodes that can take groups, least loaded first."""
     known: dict[tuple[object, ...], bool] = field(default_factory=dict)
     """For each owner and set of demands: whether another node could take a group with these demands."""
     lowest: dict[int, int] = field(default_factory=dict)
@@ -104,7 +103,7 @@ class _TargetSearch:
         """Return True if another node could take the group; None if no more checks are allowed."""
         placement_state = self.placement_state
         if group.affinity_enforced and companions(placement_state, group) == {owner}:
-            # the groups that must share a node with this group would be lost with it and move together with it
+            # the colocated groups would be lost with this one, and move together with it
             group = replace(group, affinity_enforced=False)
         asked = demands(placement_state, group, runs=True, room=True)
         if asked.none:

@@ -1,4 +1,4 @@
-"""Predict what the replicas of a group answer when the cluster chooses a primary, and what would delay its clients."""
+"""Predict what a group's replicas report when the cluster chooses a primary, and what would delay its clients."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from quorate.model.resources.workload import Assignment, Reason
 
 
 def predicted_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str, Value]]:
-    """Yield the key and the expected report of each replica. In `now`, the cluster is choosing a primary.
+    """Yield the key and the expected status of each replica, for the *choose* assignment `now`.
 
-    Every complete replica on a node that is up answers. The replicas on which the primary relies have all changes
-    (decision 0202), and so have all its followers if it was stopped. A replica that is far behind is expected to have
-    less, unless no other one is left.
+    Every intact replica on a node that is up reports. The replicas on which the primary relies have all changes
+    (decision 0202), and so do all its standbys if it was stopped cleanly. A replica that lags far behind is expected to
+    have less, unless no other one is left.
     """
     spec = replicated_resource(view, now.group)
     known = view.replication.get(spec.id) if spec is not None else None
@@ -43,7 +43,7 @@ def predicted_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str,
 
 
 def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> tuple[str, ...]:
-    """Return the groups whose primary still runs in `after`, but whose commits have begun to wait."""
+    """Return the groups whose primary still runs in `after`, but whose commits have begun to block."""
     specs = (after.resources[one].record for one in after.replication.keys() & after.resources.keys())
     return tuple(sorted(spec.group for spec in specs if missing_after(after, spec) and not missing_after(before, spec)))
 

@@ -1,11 +1,11 @@
-"""Predict what a change would cause, by making the coordinator's decisions on a changed copy of the replica.
+"""Predict the effects of a change, by running the coordinator's decisions on a modified copy of the cache.
 
-Design §5 says why the effects of a change can be predicted. Decisions are made in batches, as the coordinator makes
-them, and written into the copy. Every living owner carries out the decisions at once (`simulate_owner`). A node that is
-being stopped leaves when no group has to leave it any more. New decisions are made until nothing changes any more.
+Design §5 says why this is possible. Decisions are made in batches, as the coordinator makes them, and written to the
+copy. Every live owner executes them instantly (`simulate_owner`). A node that is stopping leaves when no group has to
+move off it any more. This repeats until nothing changes.
 
-No time passes in a prediction. So a group that waits for an hour, a delay or a person still waits at the end. Steps
-that would also come without the change have `anyway` set.
+No time passes in a prediction. So a group that waits for a time window, a delay or an operator still waits at the end.
+Steps that would also happen without the change have `anyway` set.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from quorate.model.resources.workload import Assignment, Reason, is_as_desired, 
 StepKind = Literal["place", "move", "hold", "stay", "stop", "start"]
 
 MAX_ROUNDS: Final = 400
-"""The largest number of batches of decisions. A prediction that needs more batches would probably never end."""
+"""The maximum number of batches of decisions. A prediction that needs more would probably never converge."""
 
 
 class ForecastStep(LocalValue):
@@ -58,13 +58,13 @@ class ForecastStep(LocalValue):
     resources: tuple[str, ...] = ()
     """Ids of the resources that would stop or start, in this order."""
     anyway: bool = False
-    """True if the step would also come without the predicted change."""
+    """True if the step would also happen without the predicted change."""
     delays: tuple[Reason, ...] = ()
     """What the clients of a database would wait for, beyond the stop and the start."""
 
 
 class Unserved(LocalValue):
-    """Names a group that should be online but is not online at the end of the prediction, and what it waits for."""
+    """A group that should be online but is not at the end of the prediction, and what it waits for."""
 
     group: str
     node: int
@@ -74,7 +74,7 @@ class Unserved(LocalValue):
 
 
 class Prediction(LocalValue):
-    """Says what a change would cause, step by step. `settled` is False if the prediction found no end."""
+    """The effects of a change, step by step. `settled` is False if the prediction did not converge."""
 
     steps: tuple[ForecastStep, ...]
     unserved: tuple[Unserved, ...]
@@ -84,16 +84,16 @@ class Prediction(LocalValue):
 
 
 class UsualCourse(LocalValue):
-    """Says what is so without any change. Several predictions for the same replica can share it."""
+    """What would happen without any change. Several predictions for the same cache can share it."""
 
     steps: frozenset[tuple[str, StepKind, int, int]]
-    """The steps that would come anyway."""
+    """The steps that would happen anyway."""
     incomplete: frozenset[str]
     """Groups that should be online now, but are not."""
 
 
 def usual_course(present: ClusterView, decision_time: DecisionTime) -> UsualCourse:
-    """Return what is so without any change, to tell it from what a change causes."""
+    """Return what would happen without any change, to tell it apart from the effects of a change."""
     steps = _Run(present.copy_with_writes(()), decision_time).forward(leads=True).steps
     return UsualCourse(
         frozenset((step.group, step.what, step.source, step.target) for step in steps),
@@ -110,11 +110,11 @@ def predict(
     leases_end: bool = False,
     usual: UsualCourse | None = None,
 ) -> Prediction:
-    """Return what a change would cause, with `changed_copy`, a copy of `present` that contains the change.
+    """Predict the effects of a change. `changed_copy` is a copy of `present` that contains the change.
 
-    This function modifies `changed_copy`. If `leads` is False, no coordinator decides, and only the owners act. If
+    This function modifies `changed_copy`. If `leads` is False, there is no coordinator, and only the owners act. If
     `leases_end` is True, no node can renew its lease, so every owner stops its groups. `usual` is the result of
-    `usual_course`, if it is known already.
+    `usual_course`, if the caller already has it.
     """
     usual = usual_course(present, decision_time) if usual is None else usual
     found = _Run(changed_copy, decision_time).forward(leads=leads, leases_end=leases_end)
@@ -139,14 +139,14 @@ def _is_incomplete(view: ClusterView, group: str) -> bool:
     """Return True if a resource of the group should be online but is not."""
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
-    if is_copy(group) or view.groups[group].record.has_copies:  # one working copy is enough
+    if is_copy(group) or view.groups[group].record.has_copies:  # one working instance is enough
         return bool(wanted) and not is_copy(group) and not working_nodes(view, group)
     fact = view.fact(known.record) if known is not None and view.owner_is_up(known.record) else None
     return bool(wanted) and (fact is None or not is_as_desired(wanted, intent, fact))
 
 
 class _Run:
-    """Makes one prediction, by changing its own copy of the replica."""
+    """Runs one prediction on its own copy of the cache."""
 
     def __init__(self, view: ClusterView, decision_time: DecisionTime) -> None:
         self.view = view
@@ -159,7 +159,7 @@ class _Run:
         """True if the cluster had a coordinator until the end of the prediction."""
 
     def forward(self, *, leads: bool, leases_end: bool = False) -> Prediction:
-        """Make the coordinator's decisions, and let the owners carry them out, until nothing changes."""
+        """Make the coordinator's decisions, and let the owners execute them, until nothing changes."""
         view = self.view
         due = set(view.groups)
         self._declare_down_confirmed()
@@ -326,7 +326,7 @@ class _Run:
     # ---------------------------------------------------------------- owners
 
     def _carry_out_assignments(self, groups: Iterable[str]) -> None:
-        """Let the living owners of these groups carry out their assignments at once."""
+        """Let the live owners of these groups execute their assignments instantly."""
         facts: list[tuple[str, Value]] = []
         for group in sorted(groups):
             known = self.view.assignments.get(group)
@@ -339,7 +339,7 @@ class _Run:
         self._write(facts)
 
     def _carry_out(self, group: str, now: Assignment) -> Value:
-        """Carry out an assignment as its owner would, and return the fact that the owner reports at the end."""
+        """Execute an assignment as its owner would, and return the owner's final status of the group."""
         fact, done = simulate_assignment(self.view, now, self.decision_time.wall_s)
         self.steps += [ForecastStep(group, one.what, now.owner, now.owner, resources=one.resources) for one in done]
         return fact

@@ -1,8 +1,8 @@
-"""Predict what an owner does after a new assignment, by running the owner's code (`group_run`) to the end at once.
+"""Predict what an owner does after a new assignment, by running the owner's code (`group_run`) to completion.
 
-The simulated resource hosts obey at once and never fail. The simulated owner continues from the last fact of its
-present incarnation, like a service that was restarted. The simulated owner waits for a restart of a resource, but not
-for a late retry. Resources that are starting or stopping are expected to succeed.
+The simulated resource hosts respond instantly and never fail. The simulated owner continues from the last status of its
+current incarnation, like a restarted daemon. It waits for a restart of a resource, but not for a late retry. Resources
+that are starting or stopping are expected to succeed.
 """
 
 from __future__ import annotations
@@ -21,22 +21,22 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import Assignment, GroupFact, ResourceState, should_be_online
 
 MAX_ROUNDS: Final = 10_000
-"""The largest number of simulated steps for one group. A chain of dependencies takes one step for each resource."""
+"""The maximum number of simulated steps for one group. A chain of dependencies takes one step per resource."""
 
 ENDS_AS: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online", "stopping": "offline"}
 
 
 class OwnerAction(LocalValue):
-    """Names resources that the owner stops or starts, one after the other."""
+    """Resources that the owner stops or starts, in order."""
 
     what: Literal["stop", "start"]
     resources: tuple[str, ...]
 
 
 def has_nothing_to_do(view: ClusterView, now: Assignment) -> bool:
-    """Return True if the owner would do nothing, because the group is as it should be, and nobody requested a change.
+    """Return True if the owner would do nothing: the group is in its desired state, and no change is requested.
 
-    The result can be False although the owner would do nothing, because only the quick health checks are made.
+    This is only a fast path. The result can be False although the owner would do nothing.
     """
     fact = view.fact(now)
     members, intent = view.resources_of.get(now.group, {}), view.intent(now.group)
@@ -57,7 +57,7 @@ def _answered(fact: GroupFact, resource: str) -> str:
 
 
 def simulate_assignment(view: ClusterView, now: Assignment, wall_s: float) -> tuple[GroupFact, tuple[OwnerAction, ...]]:
-    """Return what the owner of a group reports after it has carried out `now`, and what it stops and starts."""
+    """Return the status that a group's owner reports after it has executed `now`, and what it stops and starts."""
     run = GroupRun(now.group)
     last_fact = view.facts.get((now.owner, now.group))
     if last_fact is not None and last_fact.record.incarnation == now.incarnation:
@@ -110,7 +110,7 @@ def simulate_assignment(view: ClusterView, now: Assignment, wall_s: float) -> tu
 
 
 def _simulate_host(run: GroupRun, command: Command) -> OwnerAction | None:
-    """Carry out a command as the resource host would. Return None if nothing stops or starts."""
+    """Execute a command as the resource host would. Return None if nothing stops or starts."""
     match command:
         case BringOnline(spec=spec):
             run.reported(spec.id, "online", "")

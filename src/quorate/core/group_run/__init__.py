@@ -1,4 +1,4 @@
-"""Run one group on its owner: start and stop its resources in the order of dependencies, restart them, or give up.
+"""Run one group on its owner: start and stop its resources in dependency order, restart them, or give up.
 
 The rules are those of behaviours 03 §1, §3, §6 and §7. `run` decides the next commands for a group. `order` says which
 resources may start and stop now, and `restart_policy` says what follows a failure. `commands` defines the commands for

@@ -1,4 +1,4 @@
-"""Define the commands that the owner of a group gives to the hosts of the group's resources."""
+"""Define the commands that the owner of a group sends to the resource hosts."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ class BringOnline(LocalValue):
     spec: ResourceSpec
     token: int
     is_restart: bool = False
-    """True if the resource has failed on this node, and starts again."""
+    """True if the resource has failed on this node, and is being restarted."""
     promotion: Promotion | None = None
-    """How a replica begins as primary. None for all resources without replicas."""
+    """How to promote the replica to primary. None for resources without replicas."""
 
 
 class TakeOffline(LocalValue):
@@ -29,14 +29,14 @@ class TakeOffline(LocalValue):
 
 
 class End(LocalValue):
-    """Command: end the resource at once, without waiting for a graceful stop."""
+    """Command: terminate the resource immediately, without a graceful stop."""
 
     resource: str
     token: int
 
 
 class Respecify(LocalValue):
-    """Command: use a new specification of the resource from now on, without stopping the resource."""
+    """Command: apply a new spec to the resource without stopping it."""
 
     spec: ResourceSpec
     maintained: bool | None = None

@@ -1,7 +1,7 @@
-"""Tell how long resources took to start and to stop, and how long a group is therefore away when it moves or restarts.
+"""Estimate a group's downtime in a move or restart, from how long its resources last took to stop and start.
 
-The owner of a group measures each start and each graceful stop of a resource. The owner reports the last durations with
-the states of the resources, and the next owner takes them over.
+The owner measures each start and each graceful stop of a resource. It reports the last durations in the status of the
+resources, and the next owner inherits them.
 """
 
 from __future__ import annotations
@@ -14,8 +14,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.workload import ResourceFact, ResourceSpec
 
 MOVES_LIVE: Final = "migrate_to"
-"""The property with which a resource moves while it runs. How long it is away then does not follow from its last stop.
-"""
+"""The property that marks live migration. The downtime of such a resource does not follow from its last stop."""
 
 
 class Durations(LocalValue):
@@ -43,10 +42,9 @@ def interruption_ms(
     stopped: Sequence[str],
     started: Sequence[str],
 ) -> int:
-    """Return how long a group is away if these resources stop and start as fast as last time. 0: not known.
+    """Return a group's downtime if these resources stop and start as fast as last time; 0 if unknown.
 
-    The resources are in the order in which they stop and start. Resources that do not depend on each other stop and
-    start at the same time.
+    The resources are in the order in which they stop and start. Independent resources stop and start concurrently.
     """
     if not stopped or not started or not {*stopped, *started} <= members.keys() & durations.keys():
         return 0

@@ -14,8 +14,7 @@ from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason
 from quorate.model.shown_text import counted
 
 EMBEDDED_AGAIN_S: Final = 3600.0
-"""If something inside a resource fails twice within this time (seconds), the resource has failed for good (behaviours
-03 §14.3)."""
+"""A second embedded failure within this many seconds is final, and gets no restart (behaviours 03 §14.3)."""
 
 
 def end_failing(
@@ -27,10 +26,10 @@ def end_failing(
     intent: GroupIntent,
     ignored_failures: frozenset[str],
 ) -> list[Command]:
-    """End the resources that somebody asked to fail, in which something failed, or whose health check failed.
+    """Terminate the resources with a requested failure, an embedded failure, or a failed health check.
 
-    The ended resources count as failed. `ignored_failures` are the resources in maintenance, which are not ended
-    because of a failure inside them or a failed health check.
+    These resources then count as failed. `ignored_failures` are the resources in maintenance, for which embedded
+    failures and failed health checks are ignored.
     """
     found: list[Command] = []
     waits_for_network = any(runs[resource].flags.waits_for_network for resource in members)
@@ -56,7 +55,7 @@ def end_failing(
 
 
 def _suspend_check(spec: ResourceSpec, run: ResourceRun, now: float, *, on: bool) -> None:
-    """Ignore the health check while `on` is True, and until it had another try. The last result may be older."""
+    """Ignore the health check while `on` is True, and until it has run again, because its last result may be stale."""
     if on and spec.health_check:
         run.check_counts_at = math.inf
     elif run.check_counts_at == math.inf:
@@ -64,7 +63,7 @@ def _suspend_check(spec: ResourceSpec, run: ResourceRun, now: float, *, on: bool
 
 
 def _fail_by_check(spec: ResourceSpec, run: ResourceRun, now: float) -> None:
-    """Let a resource fail if its health check has failed. A check that has never passed is probably wrong itself."""
+    """Fail a resource if its health check has failed. A check that has never passed is probably wrong itself."""
     check = run.check
     if check is None or check.state != "failed" or not run.check_is_proven:
         return
@@ -94,9 +93,9 @@ def gives_up(
     *,
     is_first_start: bool,
 ) -> Reason | None:
-    """Return why the group should leave the node, if a resource that matters has failed for good; otherwise None.
+    """Return why the group should fail over, if a resource that it needs has no restart left; otherwise None.
 
-    `is_first_start` is True if the group has not worked since somebody brought it online.
+    `is_first_start` is True if the group has not worked since a user started it.
     """
     for resource, spec in members.items():
         run = runs[resource]
@@ -120,11 +119,11 @@ def gives_up(
 def _may_try_other_nodes(
     members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceRun], run: ResourceRun, *, is_first_start: bool
 ) -> bool:
-    """Return True if a resource on probation may take its group to another node.
+    """Return True if a resource on probation may cause a failover.
 
-    Its settings may be wrong, so the administrator has the time until the first late retry to correct them. A resource
-    that has never worked at all moves no group that serves without it. Nor does it move a group with replicas, because
-    the only copy of their data may be here (decision 0271).
+    Its settings may be wrong, so the administrator has until the first late retry to correct them. A resource that has
+    never worked moves no group that serves without it. Nor does it move a group with replicas, because the only copy of
+    their data may be here (decision 0271).
     """
     if run.proven_digests and (run.failed_while_proven or run.counts.retries):
         return True

@@ -1,10 +1,10 @@
 """Decide which resources may start or stop now, and whose failure matters to the group (behaviours 03 §3.2).
 
-A `ResourceOrder` is made at the start of each step, from the specifications, the present states and the desired states
-of the resources. A part of a dependency expression is satisfied if one of its resources is online and may stay online.
+A `ResourceOrder` is created at the start of each step, from the specs, current states and desired states of the
+resources. A part of a dependency expression is satisfied if one of its resources is online and may stay online.
 
-A `ResourceOrder` keeps its results for the whole step, so that it does not follow every path through the dependencies
-again and again. The commands of the step change none of the kept results.
+Results are memoized for the whole step, so that the dependency graph is not traversed repeatedly. The commands of the
+step change none of them.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, Reso
 
 
 class ResourceOrder:
-    """Decides, for the resources of a group at one time, which may start or stop and whose failure matters."""
+    """Evaluates a group's dependency graph at one moment: which resources may start or stop, and which matter."""
 
     def __init__(
         self,
@@ -90,7 +90,7 @@ class ResourceOrder:
         The result is False for a failed resource, so that no other resource waits for it.
         """
         if resource not in self._will_start_known:
-            self._will_start_known[resource] = False  # in case the dependencies form a circle
+            self._will_start_known[resource] = False  # in case of a dependency cycle
             self._will_start_known[resource] = self._find_will_start(resource)
         return self._will_start_known[resource]
 
@@ -142,7 +142,7 @@ class ResourceOrder:
         be online without it.
         """
         if resource not in self._affects_group_known:
-            self._affects_group_known[resource] = False  # in case the dependencies form a circle
+            self._affects_group_known[resource] = False  # in case of a dependency cycle
             self._affects_group_known[resource] = self._find_affects_group(resource)
         return self._affects_group_known[resource]
 
@@ -165,7 +165,7 @@ class ResourceOrder:
 
     def _cannot_run_here(self, resource: str) -> bool:
         if resource not in self._cannot_run_here_known:
-            self._cannot_run_here_known[resource] = False  # in case the dependencies form a circle
+            self._cannot_run_here_known[resource] = False  # in case of a dependency cycle
             self._cannot_run_here_known[resource] = self._find_cannot_run_here(resource)
         return self._cannot_run_here_known[resource]
 
@@ -179,9 +179,9 @@ class ResourceOrder:
         return run.state == "cannot_here" or is_tried_again
 
     def _has_substitute(self, resource: str) -> bool:
-        """Return True if each user of the resource has an alternative to it, or has a substitute itself."""
+        """Return True if each dependent of the resource has an alternative to it, or has a substitute itself."""
         if resource not in self._has_substitute_known:
-            self._has_substitute_known[resource] = False  # in case the dependencies form a circle
+            self._has_substitute_known[resource] = False  # in case of a dependency cycle
             users = [(other, part) for other, part in self._users.get(resource, ()) if self._wanted[other.id]]
             self._has_substitute_known[resource] = bool(users) and all(
                 any(self._may_come_online(p) for p in part if p != resource) or self._has_substitute(other.id)
@@ -190,9 +190,9 @@ class ResourceOrder:
         return self._has_substitute_known[resource]
 
     def _may_come_online(self, resource: str) -> bool:
-        """Return True if the resource is online, or may still come online without the help of a person."""
+        """Return True if the resource is online, or may still come online without an operator."""
         if resource not in self._may_come_online_known:
-            self._may_come_online_known[resource] = False  # in case the dependencies form a circle
+            self._may_come_online_known[resource] = False  # in case of a dependency cycle
             self._may_come_online_known[resource] = self._find_may_come_online(resource)
         return self._may_come_online_known[resource]
 

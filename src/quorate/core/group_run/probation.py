@@ -1,6 +1,6 @@
-"""Find the resources on probation, which have never been online with their present specification (decision 0091).
+"""Find the resources on probation: those that have never been online with their current spec (decision 0091).
 
-The facts of all nodes show with which specifications a resource has been online.
+The statuses of all nodes show with which specs a resource has been online.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
-    """Return the digests of the specifications with which each resource of the group has been online.
+    """Return the digests of the specs with which each resource of the group has been online.
 
-    The result also has the health checks that have passed. It comes from the reports of all nodes in all incarnations.
+    The result also has the health checks that have passed. It comes from the statuses of all nodes in all incarnations.
     """
     found: dict[str, frozenset[str]] = {}
     node = copy_node(group)
-    copies = view.running_as(stored_id(group)) if node else [group]  # what works in one copy is proven for all
+    copies = view.running_as(stored_id(group)) if node else [group]  # proven in one instance means in all
     for _, report in (one for copy in copies for one in view.reports_about(copy)):
         for own, fact in report.resources.items():
             if fact.proven_digests:
@@ -28,10 +28,10 @@ def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
 
 
 def on_probation(view: ClusterView, resource: ResourceSpec) -> bool:
-    """Return True if the resource has never been online with its present specification."""
+    """Return True if the resource has never been online with its current spec."""
     digest, assignment = digest_of(resource), view.assignments.get(resource.group)
     owner = view.facts.get((assignment.record.owner, resource.group)) if assignment is not None else None
     own = owner.record.resources.get(resource.id) if owner is not None else None
     if own is not None and is_proven(digest, own.proven_digests):
-        return False  # the usual case, in which the facts of other nodes are not needed
+        return False  # the usual case, in which the statuses of other nodes are not needed
     return not is_proven(digest, proven_anywhere(view, resource.group).get(resource.id, ()))

@@ -1,8 +1,7 @@
 """Find the resources in maintenance, for which a failed health check has no effect (behaviours 03 §14.2).
 
-The maintenance of a resource belongs to one assignment. So a move, a failover and a restart of the node end the
-maintenance of a resource, although no record is deleted. `core.failover.maintenance` handles the maintenance of groups,
-nodes and the cluster.
+The maintenance of a resource is tied to one assignment. So a move, a failover or a restart of the node ends it,
+although no record is deleted. `core.failover.maintenance` handles the maintenance of groups, nodes and the cluster.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ NONE: Mapping[str, ResourceMaintenance] = MappingProxyType({})
 
 
 def in_force(intent: GroupIntent, assignment: Assignment | None, wall_s: float) -> Mapping[str, ResourceMaintenance]:
-    """Return, for each resource of a group that is in maintenance now, its maintenance."""
+    """Return the maintenance that is in effect now for each resource of a group."""
     if assignment is None or not intent.resource_maintenance:
         return NONE
     held = intent.resource_maintenance.items()
@@ -26,11 +25,11 @@ def in_force(intent: GroupIntent, assignment: Assignment | None, wall_s: float) 
 
 
 def next_resource_maintenance_end_s(holding: Mapping[str, ResourceMaintenance]) -> float | None:
-    """Return the wall time at which the first of these maintenances ends by itself; None if none does."""
+    """Return the wall-clock time at which the first of these maintenances expires; None if none does."""
     return min((one.until_s for one in holding.values() if one.until_s), default=None)
 
 
 def maintained(view: ClusterView, group: str, wall_s: float) -> Mapping[str, ResourceMaintenance]:
-    """Return, for each resource of a group that is in maintenance according to the replica, its maintenance."""
+    """Return the maintenance of each resource of a group that is in maintenance, according to the cache."""
     known = view.assignments.get(group)
     return in_force(view.intent(group), known.record if known is not None else None, wall_s)

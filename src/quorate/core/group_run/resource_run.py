@@ -1,4 +1,4 @@
-"""Keep what the owner of a group knows about one resource, and which command the resource is carrying out."""
+"""Track what the owner of a group knows about one resource, and which command is in progress."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from quorate.model.resources.workload import (
 )
 
 _CHECK_SEPARATOR = "-"
-"""Only the proof of a health check has this character, and no digest of a specification."""
+"""Occurs only in the proof of a health check, never in the digest of a spec."""
 
 
 class ResourceRun(MutableState):
-    """Keeps the state of one resource on its owner."""
+    """The state of one resource on its owner."""
 
     state: ResourceState = "offline"
     known: bool = True
@@ -41,24 +41,24 @@ class ResourceRun(MutableState):
     last_failure: str = ""
     """The description of the newest failure, which is kept after the resource is online again."""
     changed: bool = False
-    """True if the state has changed since the last fact was made, so that the next fact must contain a new time."""
+    """True if the state has changed since the last status, so that the next one needs a new timestamp."""
     has_new_failure: bool = False
     changed_at_s: float = 0.0
     failed_at_s: float = 0.0
     retry_at_s: float = 0.0
     flags: ResourceFlags = NO_FLAGS
     failing: str = ""
-    """Why the resource is being ended as if it had failed; empty if it is not being ended in this way."""
+    """Why the resource is being terminated as failed; empty if it is not."""
     failing_for_good: bool = False
     is_spare: bool = False
     """As in `ResourceFact`."""
     withdrawn: Reason | None = None
     last_fail_request: str = ""
-    """Id of the newest request to let the resource fail that the owner has carried out."""
+    """Id of the last request to fail the resource that the owner has executed."""
     embedded_at: float | None = None
-    """When the owner last ended the resource because something inside it had failed; None if never."""
+    """When the owner last terminated the resource because of an embedded failure; None if never."""
     starting_digest: str = ""
-    """Digest of the specification with which this node last brought the resource online."""
+    """Digest of the spec with which this node last brought the resource online."""
     proven_digests: tuple[str, ...] = ()
     failed_while_proven: bool = False
     """True if the resource has failed while it ran, and has not been online since. Newer settings are not the cause."""
@@ -73,17 +73,13 @@ class ResourceRun(MutableState):
     _group_digest: str = ""
     _digest_of: ResourceSpec | None = None
     _was_online: bool = False
-    """True if an older release reported the resource as online without recording digests.
-
-    The present specification then counts as the one with which the resource was online.
-    """
+    """True if an older release reported the resource as online without digests. The current spec then counts as
+    proven."""
     retry_noted: float | None = None
-    """The late retry whose wall time is in `retry_at_s`.
-
-    If the wall time of the retry were calculated in every step, it would differ a little each time.
-    """
+    """The late retry whose wall-clock time is cached in `retry_at_s`. Recalculating it in every step would give a
+    slightly different value each time."""
     restart_noted: float | None = None
-    """The restart whose wall time is in `restart_at_s`."""
+    """The restart whose wall-clock time is cached in `restart_at_s`."""
     restart_at_s: float = 0.0
     start_ms: int = 0
     stop_ms: int = 0
@@ -93,7 +89,7 @@ class ResourceRun(MutableState):
     """When the owner told the host to stop the resource gracefully; None if the host is not doing so."""
 
     def enter(self, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS) -> None:
-        """Record a new state of the resource, which its host reported or which the end of the host caused."""
+        """Record a new state of the resource, reported by its host or caused by the host's exit."""
         self.flags = flags
         if self.failing and state in STOPPED_STATES:
             state, detail = ("failed", self.failing) if state == "offline" else (state, detail)
@@ -112,13 +108,13 @@ class ResourceRun(MutableState):
         self.state, self.detail, self.requested_state, self.known = state, detail, "", True
 
     def fail(self, why: str, *, for_good: bool = False) -> None:
-        """Record that the owner is ending the resource, and that the resource counts as failed when it has ended."""
+        """Record that the owner is terminating the resource, which then counts as failed."""
         self.failing, self.failing_for_good, self.requested_state = why, for_good, "offline"
 
     def take_spec(self, spec: ResourceSpec, proven_anywhere: frozenset[str]) -> None:
-        """Record the resource's present specification, and whether the resource has been online with it.
+        """Record the resource's current spec, and whether the resource has been online with it.
 
-        The resource may have been online on this node or, according to `proven_anywhere`, on another node.
+        It may have been online on this node or, according to `proven_anywhere`, on another node.
         """
         if self._digest_of is not spec:
             self._digest_of, self.digest, self.check_id = spec, digest_of(spec), check_id_of(spec)
@@ -127,18 +123,18 @@ class ResourceRun(MutableState):
         )
         self._was_online = False
         if shown in self.proven_digests and spec.tries_values:
-            shown = self.digest  # it runs on with a change that every node has tried, perhaps for months
+            shown = self.digest  # it keeps running, perhaps for months, with a change that every node has tried
         if not shown and self.digest in proven_anywhere:
-            shown = self.digest  # the present owner keeps the digest, because the node that reported it may be evicted
-        if not shown and not self.proven_digests:  # this report replaces the one that says that it has ever worked
+            shown = self.digest  # the current owner keeps the digest, because the node that reported it may be evicted
+        if not shown and not self.proven_digests:  # keep the evidence that it has ever worked
             shown = min((one for one in proven_anywhere if _CHECK_SEPARATOR not in one), default="")
         if shown and shown not in self.proven_digests:
             self.proven_digests = (shown, *self.proven_digests)[:DIGESTS_KEPT]
 
     def prove_check(self, spec: ResourceSpec, group_digest: str, proven_anywhere: frozenset[str], now: float) -> None:
-        """Record if the health check has passed while the resources of the group ran as `group_digest` says.
+        """Record whether the health check has passed with the group configuration `group_digest`.
 
-        A check can ask any resource of its group, for example an address. So it must pass again if one has changed.
+        A check can query any resource of its group, for example a virtual IP. So it must pass again if one has changed.
         """
         passes = self.check is not None and self.check.state == "passing"
         if self._group_digest not in {"", group_digest}:
@@ -154,18 +150,18 @@ class ResourceRun(MutableState):
 
     @property
     def runs_with(self) -> str:
-        """The digest of the specification with which the resource runs, or would start."""
+        """The digest of the spec with which the resource runs, or would start."""
         return self.digest if self.known and self.state in STOPPED_STATES else self.starting_digest or self.digest
 
     @property
     def check(self) -> CheckResult | None:
-        """The result of the present health check; None if the host has not tried this check yet."""
+        """The result of the current health check; None if the host has not run this check yet."""
         result = self.flags.check
         return result if result is not None and result.check_id == self.check_id else None
 
     @property
     def check_is_proven(self) -> bool:
-        """True if the present health check has passed once, on any node."""
+        """True if the current health check has passed once, on any node."""
         return self._check_proof in self.proven_checks
 
     @property
@@ -174,12 +170,12 @@ class ResourceRun(MutableState):
 
     @property
     def on_probation(self) -> bool:
-        """True if the resource has never been online with its present specification."""
+        """True if the resource has never been online with its current spec."""
         return not is_proven(self.digest, self.proven_digests)
 
     @property
     def must_not_fence_node(self) -> bool:
-        """True if the resource has never been online with the specification with which it runs or starts now.
+        """True if the resource has never been online with the spec with which it runs or starts now.
 
         A node is not fenced because of a resource that has never worked.
         """
@@ -192,7 +188,7 @@ class ResourceRun(MutableState):
         self.counts = Counts(restarts=self.counts.restarts)
 
     def measure(self, now: float) -> None:
-        """Record how long the resource took to start or to stop, if its host has reported the end of that."""
+        """Record how long the resource took to start or to stop, if its host has reported completion."""
         if self.requested_state or self.state in CHANGING_STATES:
             return
         if self.starting_since is not None and self.state == "online":
@@ -207,9 +203,9 @@ class ResourceRun(MutableState):
         self.counts, self.failures = Counts(), 0
 
     def resume(self, known: ResourceFact, now: float, wall_s: float) -> None:
-        """Continue from the last report of a former service in this incarnation.
+        """Restore the state from the last status of a previous daemon in this incarnation.
 
-        All restarts in the report count as if they had been made now.
+        All restarts in that status count as if they had happened now.
         """
         retry_at = now + max(known.retry_at_s - max(wall_s, known.failed_at_s), 0.0) if known.retry_at_s else None
         self.counts = Counts(
@@ -228,7 +224,7 @@ class ResourceRun(MutableState):
         self.start_ms, self.stop_ms = known.start_ms, known.stop_ms
 
     def fact(self, now: float, wall_s: float) -> ResourceFact:
-        """Return the owner's report about the resource, with the wall times of new changes."""
+        """Return the status of the resource, with wall-clock timestamps for new changes."""
         if self.changed:
             self.changed, self.changed_at_s = False, round(wall_s, 3)
         if self.has_new_failure:
@@ -265,7 +261,7 @@ class ResourceRun(MutableState):
 
 
 def _as_spare(fact: ResourceFact) -> ResourceFact:
-    """Return the report about a resource that the group does not need on this node. It names no failure."""
+    """Return the status of a resource that the group does not need on this node. It shows no failure."""
     why = f" ({fact.last_failure})" if fact.last_failure else ""
     quiet = ResourceFact(state="offline", detail=f"an alternative is used on this node{why}", is_spare=True)
     return replace(

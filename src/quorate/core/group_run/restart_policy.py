@@ -1,15 +1,15 @@
-"""Decide what the owner does after a failure of a resource: restart it, try it again later, or give up.
+"""Decide what the owner does after a resource fails: restart it, retry later, or give up.
 
-The rules are those of behaviours 03 §7.3 and §7.4. `Counts` holds everything that the policy remembers of a resource.
-`update_counts` is called again and again while the resource is failed, and returns the new counts. `restart_at` says
-when to bring the resource online again. `no_restart_reason` says why no restart is left on this node:
+The rules are those of behaviours 03 §7.3 and §7.4. `Counts` holds the policy's state for one resource. `update_counts`
+is called repeatedly while the resource is failed, and returns the new counts. `restart_at` says when to bring the
+resource online again. `no_restart_reason` says why no restart is left on this node:
 
-- `exhausted`: the restart threshold is reached, or restarts are not wanted (RestartAction 0)
-- `paused`: no resource is started on a paused node; the policy begins again when the node is resumed
+- `exhausted`: the restart threshold is reached, or restarts are disabled (RestartAction 0)
+- `paused`: no resource is started on a paused node; the policy starts over when the node is resumed
 - `cannot`: the resource reported that another attempt here (127) or anywhere (126) is useless for now
 
-After `exhausted` and `cannot`, late retries follow for ever: the first after 30 s, each further one after twice the
-pause, up to `retry_period_on_failure_ms`. WSFC makes only one, after an hour (decision 0215).
+After `exhausted` and `cannot`, late retries continue indefinitely with exponential backoff, from 30 s up to
+`retry_period_on_failure_ms`. WSFC makes only one, after an hour (decision 0215).
 """
 
 from __future__ import annotations
@@ -29,18 +29,18 @@ SECOND_DELAY_MS: Final = 500.0
 A crash is often over after one restart. A database that needs time must not be given up within a second.
 """
 FIRST_RETRY_S: Final = 30.0
-"""The pause before the first late retry."""
+"""The delay before the first late retry."""
 RECOVERED_S: Final = 600.0
-"""If a resource works for this long after a late retry, the pauses between late retries begin anew."""
+"""If a resource works for this long after a late retry, the backoff is reset."""
 MAX_TRANSIENT: Final = 20
 TRANSIENT_PERIOD_S: Final = 900.0
-"""Further transient failures within this time count like others, because the node may be their cause."""
+"""More than `MAX_TRANSIENT` transient failures in this period count as ordinary ones: the node may be their cause."""
 RESTARTS_KEPT: Final = 10_000
-"""The largest number of restarts that are remembered. A restart threshold above this number is never reached."""
+"""The maximum number of restarts that are remembered. A higher restart threshold is never reached."""
 
 
 class Counts(LocalValue):
-    """Counts how often one node has restarted and retried one resource. All times are seconds on the node's clock."""
+    """How often one node has restarted and retried one resource. All times are seconds on the node's clock."""
 
     restarts: tuple[float, ...] = ()
     """When the owner decided to restart the resource; only restarts within the restart period are kept."""
@@ -99,7 +99,7 @@ def _after_new_failure(counts: Counts, spec: ResourceSpec, now: float, *, paused
 
 
 def _decide_late_retry(counts: Counts, spec: ResourceSpec, now: float, *, paused: bool) -> Counts:
-    """Decide what to do without restarts: wait for the late retry, make it, or wait for an administrator."""
+    """Decide what to do if no restart is left: wait for the late retry, run it, or wait for an administrator."""
     if counts.retry_at is not None:
         due = now >= counts.retry_at and not paused
         return replace(counts, retry_at=None, restart_at=now, retries=counts.retries + 1) if due else counts
@@ -109,7 +109,7 @@ def _decide_late_retry(counts: Counts, spec: ResourceSpec, now: float, *, paused
 
 
 def retry_pause_s(spec: ResourceSpec, before: int) -> float:
-    """Return the pause before a late retry in seconds, after `before` late retries."""
+    """Return the backoff before a late retry in seconds, after `before` late retries."""
     return min(FIRST_RETRY_S * 2.0 ** min(before, 32), spec.retry_period_on_failure_ms / 1000)
 
 
@@ -134,21 +134,21 @@ def started(counts: Counts, now: float) -> Counts:
 def without_time(counts: Counts, waited_s: float, now: float) -> Counts:
     """Return the counts as if `waited_s` had not passed.
 
-    If the time in which a start is awaited counted, the restarts of a slow resource would leave the restart period one
-    after the other, and its group would never fail over.
+    If the time spent waiting for a start counted, the restarts of a slow resource would drop out of the restart period
+    one by one, and its group would never fail over.
     """
     return replace(counts, restarts=tuple(min(at + waited_s, now) for at in counts.restarts))
 
 
 def came_online(counts: Counts) -> Counts:
-    """Return the counts after the resource came online. Former restarts still count within the restart period."""
+    """Return the counts after the resource came online. Previous restarts still count within the restart period."""
     return Counts(
         restarts=counts.restarts, retries=counts.retries, started_at=counts.started_at, transient=counts.transient
     )
 
 
 def gives_up(counts: Counts, spec: ResourceSpec, failure: Failure) -> bool:
-    """Return True if the group should leave because of this resource alone (RestartAction 2, or 127)."""
+    """Return True if this resource alone makes the group fail over (RestartAction 2, or state 127)."""
     if failure == "cannot_here":
         return True
     return failure == "failed" and spec.restart_action == 2 and counts.no_restart_reason in {"exhausted", "paused"}

@@ -1,7 +1,7 @@
-"""Run one group on its owner: compare desired and reported states, and give the hosts their next commands.
+"""Run one group on its owner: reconcile desired and reported states, by sending commands to the resource hosts.
 
-The rules are those of behaviours 03 §6 and §7. Each step looks at the present state, not at the last event. Each
-resource carries out at most one command at a time. `reported` and `host_lost` receive what the resource hosts report.
+The rules are those of behaviours 03 §6 and §7. Each step acts on the current state, not on the last event. Each
+resource has at most one command in progress. `reported` and `host_lost` receive the events from the resource hosts.
 """
 
 from __future__ import annotations
@@ -43,26 +43,26 @@ class GroupRun:
         self.group = group
         self.resources: dict[str, ResourceRun] = {}
         self.reset_due_at: float | None = None
-        """When a disk of the group has hung for long enough to reset the node; None if no disk hangs."""
+        """When a disk of the group will have hung for long enough to reset the node; None if no disk hangs."""
         self._number = 0
         self._incarnation = ""
         self._cleared = 0
         self._is_first_start = False
-        """True if the group has not worked since it was created or somebody brought it online."""
+        """True if the group has not worked since it was created, or since a user started it."""
 
     @property
     def begun(self) -> bool:
-        """True if `step` was called for this group, or if its state was taken over from a former service."""
+        """True if `step` was called for this group, or if its state was restored from a previous daemon."""
         return self._number != 0
 
     def resume(self, fact: GroupFact, now: float, wall_s: float = 0.0) -> None:
-        """Take over the state of the group from the last report of a former service in this incarnation."""
+        """Restore the state of the group from the last status of a previous daemon in this incarnation."""
         self._number, self._cleared = fact.number, fact.clear_failures
         for resource, known in fact.resources.items():
             self.resources.setdefault(resource, ResourceRun()).resume(known, now, wall_s)
 
     def recall_durations(self, durations: Mapping[str, Durations]) -> None:
-        """Take over how long the resources took to start and to stop under their former owners."""
+        """Inherit the start and stop durations that previous owners have measured."""
         for resource, known in durations.items():
             run = self.resources.setdefault(resource, ResourceRun())
             run.start_ms, run.stop_ms = known.start_ms, known.stop_ms
@@ -74,13 +74,13 @@ class GroupRun:
     def contact_lost(self, resources: frozenset[str]) -> None:
         """Record that the connection to the host of these resources was lost.
 
-        The resources may still run, so the owner concludes nothing and gives no command until the host reports again.
+        The resources may still run, so the owner assumes nothing and sends no command until the host reports again.
         """
         for resource in resources & self.resources.keys():
             self.resources[resource].known = False
 
     def host_lost(self, resources: frozenset[str]) -> None:
-        """Record that the host of these resources has ended, and that the resources have ended with it."""
+        """Record that the host of these resources has exited, and that the resources have died with it."""
         for resource in resources & self.resources.keys():
             run = self.resources[resource]
             if run.state not in STOPPED_STATES:
@@ -89,7 +89,7 @@ class GroupRun:
                 run.requested_state, run.known = "", True
 
     def end(self) -> tuple[Command, ...]:
-        """Return the commands that end all running resources, because the group was deleted."""
+        """Return the commands that terminate all running resources, because the group was deleted."""
         running = [
             r
             for r, run in self.resources.items()
@@ -113,10 +113,7 @@ class GroupRun:
         )
 
     def resource_that_needs_fencing(self, members: Mapping[str, ResourceSpec]) -> str:
-        """Return the name of a resource that does not stop and because of which this node must be fenced.
-
-        Return an empty string if no resource requires that this node is fenced.
-        """
+        """Return the name of a resource that cannot be stopped and so requires fencing this node; empty if none."""
         stuck = [
             r
             for r, run in self.resources.items()
@@ -125,7 +122,7 @@ class GroupRun:
         return next((members[r].name for r in stuck if r in members and members[r].stop_failure_action == "fence"), "")
 
     def resource_with_hanging_disk(self, members: Mapping[str, ResourceSpec]) -> str:
-        """Return the name of a resource that should fail over, but cannot stop because its disk hangs. Or ""."""
+        """Return the name of a resource that should fail over but cannot stop, because its disk hangs; or ""."""
         stuck = (r for r, run in self.resources.items() if run.known and run.flags.disk_hangs)
         specs = (members[r] for r in stuck if r in members)
         return next((spec.name for spec in specs if spec.critical and spec.restart_action == 2), "")
@@ -147,18 +144,17 @@ class GroupRun:
         withdrawal: Withdrawal | None = None,
         wall_s: float = 0.0,
     ) -> tuple[tuple[Command, ...], GroupFact, float | None]:
-        """Return the commands for the hosts, the fact to report, and the time at which `step` must be called again.
+        """Return the commands for the hosts, the status to report, and when `step` must be called again.
 
         - `may_start`: the lease is valid, so resources may start
         - `paused`: no resource may be brought online on this node (behaviours 02 §7.1)
-        - `in_maintenance`: the group is in maintenance, so the owner starts and ends no resource by itself
+        - `in_maintenance`: the group is in maintenance, so the owner starts and terminates no resource by itself
         - `maintained`: resources in maintenance, whose failed health checks have no effect
         - `unknown`: resources whose host has not sent its inventory yet, so they get no commands
-        - `promotions`: how each replicated resource begins as primary; None if it must not start yet
-        - `proven_anywhere`: the specifications with which each resource has been online on any node
-          (`core.group_run.probation`)
-        - `withdrawal`: set if this is a copy whose traffic another copy can take
-        - `wall_s`: the wall time, for reports to people
+        - `promotions`: how to promote each replicated resource to primary; None if it must not start yet
+        - `proven_anywhere`: the specs with which each resource has been online on any node (`core.group_run.probation`)
+        - `withdrawal`: set if this is a clone instance whose traffic another instance can take
+        - `wall_s`: the wall-clock time, for timestamps in the status
         """
         paused = paused or in_maintenance
         for run in self.resources.values():
@@ -223,7 +219,7 @@ class GroupRun:
         return tuple(commands), fact, min(due, default=None)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
-        """Return the specification that the resource host gets.
+        """Return the spec that the resource host gets.
 
         If a resource on probation fails to stop, its node is not fenced.
         """
@@ -247,7 +243,7 @@ class GroupRun:
         return dict.fromkeys(reasons, False)
 
     def _stopping_for_restart(self, number: int, intent: GroupIntent) -> set[str]:
-        """Return the resources that somebody wants to restart, and that have not stopped since."""
+        """Return the resources with a pending restart request that have not stopped yet."""
         found = set[str]()
         for resource, request in intent.fail.items():
             run = self.resources.get(resource)
@@ -291,10 +287,10 @@ class GroupRun:
         intent: GroupIntent,
         unknown: frozenset[str],
     ) -> None:
-        """Take over a new assignment, requests to clear the counts, and new or deleted resources."""
+        """Apply a new assignment, requests to clear the counts, and new or deleted resources."""
         former, self._incarnation = self._incarnation, assignment.incarnation
         for run in self.resources.values() if former not in {"", assignment.incarnation} else ():
-            if run.state == "online":  # it has ended with the former incarnation, but its host has not said so yet
+            if run.state == "online":  # it died with the previous incarnation, but its host has not said so yet
                 run.state = "stopping"
         must_clear_counts = intent.clear_failures != self._cleared
         if assignment.number != self._number:
@@ -333,14 +329,14 @@ class GroupRun:
             if not run.known or run.requested_state or run.state not in FAILED_STATES:
                 continue
             if not wanted[resource]:
-                run.count_as_offline()  # the host of the failed resource has ended it (ST-04)
+                run.count_as_offline()  # the host has already terminated the failed resource (ST-04)
                 continue
             assert run.state in ("failed", "cannot_here", "cannot_anywhere")
             run.counts = restart_policy.update_counts(
                 run.counts, spec, run.state, now, paused=paused, is_transient=run.flags.transient_failure
             )
             if run.counts.retry_at is not None and run.starting_digest not in {"", run.digest} and not paused:
-                run.clear_counts()  # somebody has corrected its settings, so the failures say nothing any more
+                run.clear_counts()  # its settings were changed, so the earlier failures no longer count
             due += [at for at in (run.counts.restart_at, run.counts.retry_at) if at is not None and at > now]
         return due
 
@@ -377,7 +373,7 @@ class GroupRun:
 
 
 def _with_promotion(command: Command, promotions: Mapping[str, Promotion | None]) -> Command:
-    """Return the command with what a replica needs to begin as primary."""
+    """Return the command with the data that a replica needs for its promotion."""
     if isinstance(command, BringOnline) and command.spec.id in promotions:
         return replace(command, promotion=promotions[command.spec.id])
     return command

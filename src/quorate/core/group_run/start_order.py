@@ -1,9 +1,9 @@
 """Decide which groups must wait for other groups before they start (behaviours 03 §11 to §13).
 
-No group starts before all nodes have control of its systemd units, not even if an administrator ignores the other rules
-(decision 0162). Then the rules about start delays, group sets and dependencies, priorities, and start limits are
-applied in this order. The first rule that delays a group is shown as the reason for the wait. The rules concern only
-the start: a group that has begun to start is never delayed. A provider that fails later stops no group (PR-10).
+No group starts before all nodes have control of its systemd units, even if an administrator overrides the other rules
+(decision 0162). Then start delays, group sets and dependencies, priorities, and start limits apply, in this order. The
+first rule that delays a group is shown as the reason. The rules concern only the start: a group that has begun to start
+is never delayed, and a provider that fails later stops no group (PR-10).
 
 These rules do not delay the core group, and no group waits for it (decision 0174).
 
@@ -36,9 +36,9 @@ from quorate.model.resources.workload import (
 
 
 class StartWait(LocalValue):
-    """Says why a group must wait before it starts.
+    """Why a group must wait before it starts.
 
-    `until_s` is the wall time at which the wait ends at the latest; None if the wait has no time limit.
+    `until_s` is the wall-clock time at which the wait times out; None if it has no timeout.
     """
 
     reason: Reason
@@ -60,7 +60,7 @@ class StartOrder:
     def wait_of(self, group: GroupSpec, starting_here: int | None = None) -> StartWait | None:
         """Return what the group waits for before it starts; None if it may start.
 
-        `starting_here` is how many groups the owner is starting; if it is None, they are counted in the facts.
+        `starting_here` is how many groups the owner is starting. If None, they are counted from the statuses.
         """
         known = self.view.assignments.get(group.id)
         if known is None:
@@ -136,7 +136,7 @@ class StartOrder:
     def _online_since_s(self, group: str) -> float | None:
         """Return when the last resource of the group came online, by the owner's wall clock.
 
-        Return None if the group is not online. A group with copies is online with its first copy.
+        Return None if the group is not online. A cloned group is online as soon as one instance is.
         """
         if copies := self.view.copies.get(group):
             return min(
@@ -212,7 +212,7 @@ class StartOrder:
         """Return True if the group is starting automatically, has not finished, and waits for no other group."""
         now, intent = self.view.assignments[group.id].record, self.view.intent(group.id)
         if group.is_core:
-            return False  # no group waits for the cluster's own address
+            return False  # no group waits for the cluster's virtual IP
         if now.phase != "run" or not intent.persistent_state or now.cause == "created":
             return False
         assigned_s = self._as_past(now.at_s)
@@ -227,7 +227,7 @@ class StartOrder:
 
     @cached_property
     def _starting_on(self) -> Counter[int]:
-        """For each node: how many groups it is starting, according to the facts."""
+        """For each node: how many groups it is starting, according to the statuses."""
         counts: Counter[int] = Counter()
         for known in self.view.assignments.values():
             fact = self.view.fact(known.record)

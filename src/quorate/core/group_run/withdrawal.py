@@ -1,6 +1,7 @@
-"""Decide when a copy withdraws the resources that attract traffic: routed addresses and probe ports (decision 0276).
+"""Decide when a clone instance withdraws its routed addresses and probe ports (decision 0276).
 
-A copy withdraws only in favour of a better copy that works. So a check that fails everywhere stops nothing.
+These *ingress* resources attract the traffic. An instance withdraws them only in favor of a better instance that works,
+so a check that fails everywhere stops nothing.
 """
 
 from __future__ import annotations
@@ -17,16 +18,16 @@ from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec, should_be_online
 
 ENTRY_TYPES: Final = frozenset({"ip_address", "probe_port"})
-"""The types that attract traffic. In a copy, each address is routed."""
+"""The resource types that attract traffic. In a clone instance, every address is routed."""
 
 
 class Withdrawal(LocalValue):
-    """Says that another copy can take the traffic of this one."""
+    """Says that another instance can take the traffic of this one."""
 
     entries: frozenset[str]
     """The resources that attract traffic."""
     node_check: Reason | None
-    """The check that has failed on this node, and that a working copy passes."""
+    """The check that has failed on this node, and that passes on the node of a working instance."""
 
     def reasons(
         self, members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceRun], wanted: Mapping[str, bool]
@@ -39,7 +40,7 @@ class Withdrawal(LocalValue):
         return {own: why for own in self.entries if why is not None and wanted[own]}
 
     def _needing(self, members: Mapping[str, ResourceSpec]) -> set[str]:
-        """Return the entries, and the resources that could not start or pass their health check without them."""
+        """Return the ingress resources, and those that could not start or pass their health check without them."""
         addresses = [str(one) for own in self.entries if (one := members[own].properties.get("address"))]
         found = set(self.entries)
         while more := {
@@ -55,18 +56,18 @@ def _works(run: ResourceRun) -> bool:
     check = run.flags.check
     has_passed = not run.check_is_proven or (check is not None and check.has_passed)
     if not run.known and run.state == "offline":
-        return True  # a new service has no report from the host yet
+        return True  # a restarted daemon has no report from the host yet
     return run.is_spare or (run.state == "online" and has_passed)
 
 
 def entries_of(view: ClusterView, group: str) -> frozenset[str]:
-    """Return the resources with which a copy attracts traffic. Other groups have none."""
+    """Return the resources with which a clone instance attracts traffic. Other groups have none."""
     members = view.resources_of.get(group, {}) if is_copy(group) else {}
     return frozenset(own for own, spec in members.items() if spec.type in ENTRY_TYPES)
 
 
 def withdrawal_of(view: ClusterView, now: Assignment) -> Withdrawal | None:
-    """Return None unless this is a copy whose traffic another copy can take."""
+    """Return the withdrawal if this is a clone instance whose traffic another one can take; otherwise None."""
     if not (entries := entries_of(view, now.group)):
         return None
     group, fact = view.groups[now.group].record, view.fact(now)
@@ -86,7 +87,7 @@ def withdrawal_of(view: ClusterView, now: Assignment) -> Withdrawal | None:
 
 
 def _attracts(view: ClusterView, group: str, node: int) -> bool:
-    """Return True if all entries of the working copy on that node are online. They need not be critical."""
+    """Return True if all ingress resources of the instance on that node are online. They need not be critical."""
     copy = copy_id(stored_id(group), node)
     facts, members = view.facts[node, copy].record.resources, view.resources_of[copy]
     wanted = (own for own in entries_of(view, copy) if should_be_online(members[own], view.intent(copy)))

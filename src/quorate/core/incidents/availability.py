@@ -1,7 +1,7 @@
 """Decide what the coordinator records about the interruptions of groups (decision 0188).
 
-An interruption is recorded when it ends, and also when it has lasted for a minute. So it is not forgotten if all nodes
-restart.
+An interruption is recorded when it ends, and also once it has lasted a minute, so that it survives a restart of all
+nodes.
 """
 
 from __future__ import annotations
@@ -22,19 +22,19 @@ from quorate.model.availability import (
 from quorate.model.base import replace
 
 LONG_S: Final = 60.0
-"""An interruption that has lasted for this time, in seconds, is recorded before it ends."""
+"""An interruption that has lasted this many seconds is recorded before it ends."""
 SEEN_INTERVAL_S: Final = 60.0
-"""How often the coordinator records that it works, in seconds."""
+"""How often the coordinator records that it is alive, in seconds."""
 SAME_END_S: Final = 0.5
-"""Two nodes see the end of one interruption within so many seconds."""
+"""Two nodes observe the end of the same interruption within this many seconds of each other."""
 GAP_S: Final = 150.0
-"""If no coordinator has recorded this for so long, in seconds, the cluster had lost its majority."""
+"""If no coordinator has recorded itself as alive for this many seconds, the cluster had lost quorum."""
 SETTLING_S: Final = 120.0
 """How long the cluster may need, in seconds, to declare nodes down that failed while there was no coordinator."""
 MONTHS_KEPT: Final = 13
 
 MonthOf = Callable[[float], tuple[str, float]]
-"""Returns the name of the month at a wall time, such as 2026-12, and the wall time at which this month ends."""
+"""Maps a wall-clock time to the name of its month, such as 2026-12, and the time at which that month ends."""
 
 
 def with_interruption(
@@ -47,7 +47,7 @@ def with_interruption(
     if record.open is not None and record.open.since_s <= one.since_s:
         one = record.open
     since_s = max(one.since_s, record.until_s, record.first_s)
-    # A start on request belongs to the time offline before it.
+    # The time for a requested start belongs to the offline period before it.
     goes_on = one.cause == "on_request" and one.since_s == record.until_s and _has_total(record, one, month_of)
     number = 0 if goes_on else 1
     months = dict(record.months)
@@ -92,7 +92,7 @@ def changed_records(
             made[one.group] = with_interruption(present(one.group), one.interruption, one.until_s, month_of)
     for group in view.stored_groups:
         record, now = present(group), recorder.open.get(group)
-        if now is None and record.open is not None:  # it ended while no node followed the changes
+        if now is None and record.open is not None:  # it ended while no node was watching
             until_s = online_since_s(view, group) or wall_s
             made[group] = with_interruption(record, record.open, until_s, month_of)
         elif now is not None and record.open is None and wall_s - now.since_s >= LONG_S:
@@ -102,7 +102,7 @@ def changed_records(
 
 
 def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
-    """Return False if the record has this interruption. A former coordinator can have seen its end a moment earlier."""
+    """Return False if the record already has this interruption. A previous coordinator may have seen it end earlier."""
     return one.until_s > record.until_s + (
         SAME_END_S if one.interruption.since_s < record.until_s - SAME_END_S else 0.0
     )
@@ -115,9 +115,9 @@ def note_lost_majority(
     last: LastCoordinator | None,
     wall_s: float,
 ) -> None:
-    """Let the present interruptions begin when the cluster lost its last coordinator, if that was long ago.
+    """Backdate the open interruptions to when the cluster lost its last coordinator, if that was long ago.
 
-    Groups that ran on without a majority were not interrupted.
+    Groups that kept running without quorum were not interrupted.
     """
     if last is None or wall_s - last.at_s < GAP_S:
         return

@@ -1,7 +1,7 @@
-"""Find out since when each group does not work, and why (decision 0188).
+"""Determine since when each group has been down, and why (decision 0188).
 
-Every node that watches the same database finds the same interruptions. So a new coordinator knows the beginning of
-interruptions that the lost coordinator has not recorded.
+Every node that watches the same store finds the same interruptions. So a new coordinator knows when interruptions began
+that the lost coordinator had not recorded.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import FAILED_STATES, GroupFact, ResourceSpec, should_be_online, wants_online
 
 MOVES: Final = frozenset({"moved", "drained", "failback"})
-"""Causes of assignments with which the cluster moves a group that works."""
+"""The assignment causes of planned moves, in which the cluster moves a healthy group."""
 START_S: Final = 60.0
-"""A group that people bring online is not interrupted while it starts, if it works within so many seconds."""
+"""A requested start does not count as an interruption if the group works within this many seconds."""
 ENDED_KEPT_S: Final = 300.0
 """How long an ended interruption is remembered, in seconds, in case this node becomes the coordinator."""
 
@@ -36,15 +36,15 @@ class EndedInterruption(LocalValue):
 
 
 class InterruptionRecorder:
-    """Follows the changes of the replica. The caller calls `update` after changes, and records what is in `ended`."""
+    """Tracks interruptions from changes of the cache. Call `update` after changes, and record what is in `ended`."""
 
     def __init__(self, node: int = 0) -> None:
         self._node = node
         self.open: dict[str, Interruption] = {}
-        """The present interruptions, by the id of the group."""
+        """The current interruptions, by group id."""
         self.ended: list[EndedInterruption] = []
         self._requested: set[str] = set()
-        """The groups whose present interruption began when people brought them online."""
+        """The groups whose current interruption began with a requested start."""
         self._silent_since_s: dict[int, float] = {}
         """Since when each suspected node is silent. Its groups may have stopped at that time."""
         self._resumptions = NewResumptions()
@@ -53,16 +53,14 @@ class InterruptionRecorder:
         self._owners: dict[str, tuple[int, str]] = {}
         """The last known owner of each group, with its incarnation."""
         self.gap: Interruption | None = None
-        """The time without a coordinator before this node became the coordinator, if it was long.
-
-        Until `gap_counts_until_s`, lost owners are found whose nodes had failed in this time.
-        """
+        """The period without a coordinator before this node took the role, if it was long. Owners that are found
+        lost before `gap_counts_until_s` count as having failed in it."""
         self.gap_counts_until_s = 0.0
         self._last_failure_s: dict[str, float] = {}
         """When a resource of each group last failed. A quick restart is over before its owner has reported it."""
 
     def update(self, view: ClusterView, changed: Iterable[str] | None, wall_s: float) -> None:
-        """Find out what the changed keys mean for the groups. If `changed` is None, every key may have changed."""
+        """Update the interruptions for the changed keys. If `changed` is None, every key may have changed."""
         kept = None if changed is None else list(changed)
         if kept is None or any(key.startswith(keys.MEMBER) for key in kept):
             for node, known in view.authority.members.items():
@@ -97,7 +95,7 @@ class InterruptionRecorder:
                 self.open[group] = made
 
     def begin_earlier(self, view: ClusterView, group: str, earlier: Interruption) -> None:
-        """Let the last interruption of a group begin earlier than this node has seen, and with another cause."""
+        """Backdate the last interruption of a group to `earlier`, which also replaces its cause."""
         now = self.open.get(group)
         if now is not None and now.cause not in NOT_COUNTED:
             self.open[group] = earlier
@@ -151,7 +149,7 @@ class InterruptionRecorder:
     def _after_request(
         self, group: str, known: Interruption, cause: InterruptionCause | None, wall_s: float
     ) -> Interruption:
-        """Return the interruption of a group that people brought online, with its cause as far as that is known now."""
+        """Return the interruption of a group that a user has started, with its cause as far as it is known."""
         if cause in {"other", "planned_move"}:
             return known
         self._requested.remove(group)
@@ -160,15 +158,15 @@ class InterruptionRecorder:
         return Interruption(since_s=known.since_s, cause="on_request") if wall_s - known.since_s < START_S else known
 
     def _failure_time(self, view: ClusterView, node: int, wall_s: float) -> float:
-        """Return the last sign of life of a lost node, or the end of its lease if that was earlier."""
+        """Return when a lost node was last heard, or when its lease expired if that was earlier."""
         last_s = min(self._silent_since_s.get(node, wall_s), self._stopped_s.get(node, (0.0, wall_s))[1])
         return min(last_s + served_on_s(view, node), wall_s)
 
 
 def interruption_cause(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:
-    """Return why a group does not work now; None if all its critical resources are online and have started.
+    """Return why a group is down now; None if all its critical resources are online and have started.
 
-    A group with copies works as long as one copy does.
+    A cloned group works as long as one instance does.
     """
     if copies := view.copies.get(group):
         causes = [interruption_cause(view, copy, wall_s) for copy in copies.values()]
@@ -199,19 +197,19 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
 
 
 def is_out_of_service(view: ClusterView, group: str) -> bool:
-    """Return True if a group does not work although it should, also during a maintenance."""
+    """Return True if a group is down although it should be online, even during maintenance."""
     return interruption_cause(view, group, 0.0) not in {None, "on_request"}
 
 
 def online_since_s(view: ClusterView, group: str) -> float:
-    """Return since when all resources of a group that works are in their present state; 0.0 if this is not known."""
+    """Return since when all resources of a working group have been in their current state; 0.0 if unknown."""
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
     return max((one.changed_at_s for one in report.record.resources.values()), default=0.0) if report else 0.0
 
 
 def last_failure_s(view: ClusterView, group: str) -> tuple[float, float]:
-    """Return when a critical resource of the group last failed, and since when it is in its present state."""
+    """Return when a critical resource of the group last failed, and since when it has been in its current state."""
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
     facts = report.record.resources if report is not None else {}

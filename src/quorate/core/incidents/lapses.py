@@ -1,6 +1,6 @@
-"""Find out what a node reports about its own suspensions and stalls, and what the reports of nodes mean.
+"""Build a node's status of its own lease lapses (suspensions) and stalls, and interpret such statuses.
 
-`model.lapses` defines the reports. A reader takes only durations from them, and places these on its own clock.
+`model.lapses` defines the records. A reader takes only durations from them, and places these on its own clock.
 """
 
 from __future__ import annotations
@@ -18,22 +18,22 @@ from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import wants_online
 
 REPORT_DELAY_S: Final = 0.5
-"""Seconds from a resumption until its report. Until then, the node has reported the groups that must start again."""
+"""Seconds from a resumption until its report. By then, the node has reported the groups that must restart."""
 
 
 class _Lapse(MutableState):
-    """What this node has seen of its last time without a lease. Times are seconds since boot."""
+    """What this node has observed about its last period without a lease. Times are seconds since boot."""
 
     incarnation: str
     since: float
     last_heard_at: float
     """When the last heartbeat before the suspension arrived; 0.0 if this node still heard another one."""
     boots: frozenset[str]
-    """The boots of the nodes that were silent. A node that comes back after a reboot had not been cut off."""
+    """The boot ids of the nodes that were silent. A node that comes back after a reboot was not partitioned."""
     owned: tuple[str, ...]
-    """The groups that ran on this node when the lease ended."""
+    """The groups that ran on this node when the lease expired."""
     was_reached: bool = False
-    """True if packets arrived although all nodes were silent. Then clients were served until the lease ended."""
+    """True if packets arrived although all nodes were silent. Clients were then served until the lease expired."""
     frozen: tuple[str, ...] = ()
     heard_again_at: float = 0.0
     resumed_at: float = 0.0
@@ -42,18 +42,18 @@ class _Lapse(MutableState):
 
 
 class OwnLapses:
-    """Follows the reports of this node's sentinel, and makes the fact about its suspensions and stalls."""
+    """Builds this node's status of its suspensions and stalls, from the reports of its sentinel."""
 
     def __init__(self, node: int, view: ClusterView, received_packets: Callable[[], int]) -> None:
         self._node, self._view, self._received_packets = node, view, received_packets
         self._received_when_alone: int | None = None
         self._last: _Lapse | None = None
         self._pauses: list[Pause] = []
-        """The pauses that the database does not have yet."""
+        """The pauses that are not in the store yet."""
         self._stalled_at: float | None = None
 
     def note(self, report: Report, wall_s: float) -> None:
-        """Take a report of the sentinel."""
+        """Process a report of the sentinel."""
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
             self._pauses.append(Pause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
         self._stalled_at = report.stalled_at
@@ -91,7 +91,7 @@ class OwnLapses:
         return last.resumed_at + REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
 
     def fact(self, now: float, wall_s: float) -> LapsesFact | None:
-        """Return the fact that this node must write; None if the database has everything."""
+        """Return the status that this node must write; None if the store is up to date."""
         known = self._view.lapses.get(self._node)
         written, last = known.record if known is not None else LapsesFact(), self._last
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
@@ -117,7 +117,7 @@ class OwnLapses:
         owned, frozen = last.owned, last.frozen
         if last.is_new_incarnation:
             frozen = ()
-        else:  # people can have moved a group meanwhile, or taken it offline
+        else:  # a user may have moved or stopped a group meanwhile
             owned = tuple(group for group in self._owned(last.incarnation) if group in owned)
         return Resumption(
             at_s=round(at_s, 3),
@@ -158,7 +158,7 @@ class NewResumptions:
 
 
 def interrupted_s(resumption: Resumption) -> float:
-    """Return how long clients missed the frozen groups, in seconds."""
+    """Return the downtime of the frozen groups, in seconds."""
     return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
 
 
@@ -178,16 +178,16 @@ def why_killed(view: ClusterView, group: str, resumption: Resumption) -> str:
 
 
 def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:
-    """Return how long after the resumption a killed group has reached its present state, by the clock of its node."""
+    """Return how long after the resumption a killed group reached its current state, by its node's clock."""
     known = view.facts.get((node, group))
     times = (one.changed_at_s for one in known.record.resources.values()) if known is not None else ()
     return min(max(0.0, max(times, default=0.0) - resumption.at_s), resumption.ago_ms / 1000)
 
 
 def served_on_s(view: ClusterView, node: int) -> float:
-    """Return how long a lost node has served its clients after its last heartbeat, as far as the cluster knows.
+    """Return how long a lost node kept serving clients after its last heartbeat, as far as the cluster knows.
 
-    A drill that isolates a node leaves its clients alone, so the node works until the end of its lease.
+    A drill that isolates a node does not affect its clients, so the node serves until its lease expires.
     """
     drills = (known.record for known in view.drills.values())
     is_isolated = any((one.node, one.kind, one.state) == (node, "isolate", "running") for one in drills)
@@ -195,9 +195,9 @@ def served_on_s(view: ClusterView, node: int) -> float:
 
 
 def stopped_for_s(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
-    """Return how long ago a node lost its right to run resources, if its new member record says so. Otherwise 0.0.
+    """Return how long ago a node lost its right to run resources, if its new member record says so; otherwise 0.0.
 
-    The record has the times of the coordinator. Only that node can also count the time which the write has taken.
+    The record has the coordinator's timestamps. Only that node can also count the time that the write has taken.
     """
     coordinator = view.authority.coordinator
     is_writer = coordinator is not None and coordinator.record.node == observer

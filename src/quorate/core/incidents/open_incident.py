@@ -1,4 +1,4 @@
-"""Keep an incident until its end, with its cause and the groups that are not settled yet, and make its record."""
+"""Track an open incident, with its cause and the groups that have not settled yet, and build its record."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from quorate.model.messages.message import filled
 from quorate.model.shown_text import counted, listed
 
 EACH_GROUP_UP_TO = 20
-"""If an incident has more groups than this, its timeline has only the first and the last entry of each kind of step."""
+"""With more groups than this, an incident's timeline has only the first and the last entry of each kind of step."""
 MOST_NAMED: Final = 3
-"""The sentence of an incident only counts the groups with the same outcome if there are more than so many."""
+"""An incident's summary names at most this many groups with the same outcome. More are only counted."""
 _OUTCOMES: Final[dict[IncidentOutcome, str]] = {
     "on_hold": "went on hold",
     "failed": "stayed down",
@@ -38,7 +38,7 @@ class Timeline:
         self._latest: dict[str, tuple[float, str, str]] = {}
 
     def add(self, at_s: float, node: str, code: str, **values: object) -> None:
-        """Add a step of `node` to the timeline. The catalogue of texts says in words what `code` means."""
+        """Add a step of `node` to the timeline. `code` selects the text from the message catalog."""
         self._entries.append((at_s, node, filled(STEPS[code].text, values)))
 
     def add_of_group(self, view: ClusterView, code: str, affected_group: AffectedGroup, of: int, at_s: float) -> None:
@@ -63,13 +63,13 @@ class Timeline:
 
 
 def failure(subject: str, detail: str) -> str:
-    """Return a short sentence that a resource failed."""
+    """Return a short sentence that says that a resource failed."""
     description = f" ({detail})" if detail else ""
     return f"resource {subject} failed{description}"
 
 
 def outcome_of(view: ClusterView, affected_groups: list[AffectedGroup], began_s: float) -> list[str]:
-    """Return what became of the groups of an incident. A time is named only for groups that are online again."""
+    """Describe the outcomes for the groups of an incident. A time is given only for groups that are online again."""
     found: list[str] = []
     if online := [one for one in affected_groups if one.outcome == "online"]:
         length_s = max(one.done_s or began_s for one in online) - began_s
@@ -83,7 +83,7 @@ def outcome_of(view: ClusterView, affected_groups: list[AffectedGroup], began_s:
 
 
 def _online_on(view: ClusterView, online: list[AffectedGroup]) -> str:
-    """Return where the groups are online. Each group that is named stands beside its own node."""
+    """Describe where the groups are online. Each named group is listed with its own node."""
     by_node: dict[int, list[AffectedGroup]] = {}
     for one in online:
         by_node.setdefault(one.owner, []).append(one)
@@ -109,7 +109,7 @@ GROUPS_KEPT = 500
 
 @dataclass(slots=True)
 class OpenIncident:
-    """Keeps an incident that has not ended yet.
+    """An incident that has not ended yet.
 
     All times are seconds on the clock of the node that records the incident.
     """
@@ -132,17 +132,17 @@ class OpenIncident:
     resumed: dict[int, Resumption] = field(default_factory=dict)
     """The nodes that had no lease for a while, and have reported why."""
     have_run: set[int] = field(default_factory=set)
-    """The lost nodes whose machines ran all the time. They can report that they had only heard nobody."""
+    """The lost nodes whose machines kept running. They may still report that they had only been isolated."""
     resumed_s: float = 0.0
-    """When the last suspended node went on."""
+    """When the last suspended node resumed."""
     revisions: set[str] = field(default_factory=set)
-    """The changes that named its nodes. A node that saw them in another order has chosen another one as the id."""
+    """The revisions that added its nodes. A node that saw them in another order has chosen another one as the id."""
     is_new_start: bool = False
     """True if the coordinator had to form the cluster again, so that the nodes which are still missing failed, too."""
     lapsed_s: float | None = None
     """When a node of the incident lost its lease although its machine ran. Other nodes may report the same cause."""
     settled_s: float = 0.0
-    """When the last node of the incident was declared down, or went on."""
+    """When the last node of the incident was declared down, or resumed."""
     waits_until_s: float = 0.0
     """Until when the incident stays open for such reports."""
 
@@ -159,7 +159,7 @@ class OpenIncident:
             self.timeline.add(at_s, node_name(view, node), "kills", group=spec.name, reason=why)
 
     def misses_report(self, view: ClusterView) -> bool:
-        """Return True if a node may still report that it had the same trouble."""
+        """Return True if a node may still report that it was affected by the same cause."""
         is_alone = len({*self.lost, *self.resumed}) == 1
         expected = (view.authority.up().keys() - set(self.lost)) | (set() if is_alone else self.have_run)
         return not expected <= self.resumed.keys()
@@ -171,7 +171,7 @@ class OpenIncident:
             self.affected_groups[group].end("next_owner_failed", now_s, why)
 
     def record(self, view: ClusterView, now_s: float, wall_s: float) -> Incident:
-        """Return the record of the incident for the database, after the incident has ended."""
+        """Return the record to store for the incident, after it has ended."""
         affected_groups = list(self.affected_groups.values())
         for one in affected_groups:
             if self.detail:  # the sentence of the incident has the error
@@ -214,7 +214,7 @@ class OpenIncident:
         return tuple(sorted({self.node, *self.lost, *further[self.cause]}))
 
     def _sentence(self, view: ClusterView) -> str:
-        """Return what happened and, after a semicolon, what became of the groups."""
+        """Return the summary: what happened and, after a semicolon, the outcome for the groups."""
         frozen = {group for one in self.resumed.values() for group in one.frozen} & self.affected_groups.keys()
         others = [one for group, one in self.affected_groups.items() if group not in frozen]
         outcomes = outcome_of(view, others, self.began_s)

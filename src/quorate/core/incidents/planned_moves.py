@@ -1,10 +1,10 @@
-"""Follow the moves that people asked for, and find out how long each group was away (decision 0183).
+"""Track requested moves, and measure the downtime of each group (decision 0183).
 
-Every node that watches the same database sees the same moves, at slightly different times. So the node that is
-coordinator when the moves end can write their record. One record describes all moves that one change asked for, so that
-a drain of a node with a hundred groups makes one record.
+Every node that watches the same store sees the same moves, at slightly different times. So whichever node is
+coordinator when the moves finish can write their record. One record covers all moves that one change requested, so a
+drain of a node with a hundred groups creates one record.
 
-`MoveRecorder` remembers which change asked for a move: the first revision at which the request is in the database.
+`MoveRecorder` identifies that change by the first revision at which its request is in the store.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from quorate.model.resources.workload import Assignment, wants_online
 from quorate.model.shown_text import readable, seconds
 
 QUIET_S: Final = 2.0
-"""The moves of a change have ended when nothing has moved for this time (seconds). A drain moves some groups later."""
+"""The moves of a change are finished when nothing has moved for this many seconds. A drain moves some groups later."""
 MAX_OPEN_S: Final = 1800.0
 """After this time (seconds) the moves are recorded even if some groups are not settled."""
 GROUPS_KEPT: Final = 100
@@ -32,14 +32,14 @@ ENDED_KEPT: Final = 50
 
 
 class _Request(MutableState):
-    """The request of an administrator because of which groups move, and the revision that created it."""
+    """An administrator's request that moves groups, and the revision that created it."""
 
     marker: str
     revision: int
 
 
 class _OpenMoves(MutableState):
-    """The moves that one change asked for, while they are under way."""
+    """The moves that one change requested, while they are in progress."""
 
     began_s: float
     last_s: float
@@ -53,17 +53,17 @@ class _OpenMoves(MutableState):
 
 
 class MoveRecorder:
-    """Follows planned moves by the changes of the replica.
+    """Tracks planned moves from changes of the cache.
 
-    The caller calls `update` after changes, and writes the records in `ended`.
+    Call `update` after changes, and write the records in `ended`.
     """
 
     def __init__(self) -> None:
         self.ended: dict[int, PlannedMoves] = {}
-        """Moves that have ended but are not in the database yet, by the revision of their change."""
+        """Moves that have finished but are not in the store yet, by the revision of their change."""
         self._open: dict[int, _OpenMoves] = {}
         self._requests: dict[str, _Request] = {}
-        """The present requests, by the database key of the intent that contains them."""
+        """The current requests, by the key of the intent that contains them."""
         self._leaving: dict[str, int] = {}
         """The groups that are leaving their nodes, each with the number of its assignment."""
 
@@ -73,7 +73,7 @@ class MoveRecorder:
         return bool(self._open)
 
     def update(self, view: ClusterView, changed: Iterable[str] | None, now_s: float) -> None:
-        """Find out what the changed keys mean for planned moves. If `changed` is None, every key may have changed."""
+        """Update the planned moves for the changed keys. If `changed` is None, every key may have changed."""
         kept = (
             [
                 *(keys.INTENT_GROUP + group for group in view.intents),
@@ -100,7 +100,7 @@ class MoveRecorder:
     def _advance(
         self, view: ClusterView, revision: int, moves: _OpenMoves, now_s: float, touched: AbstractSet[str]
     ) -> None:
-        """Note what has happened to these groups. If all moves of the change have ended, make their record."""
+        """Update these groups. If all moves of the change have finished, build their record."""
         for name in touched & moves.groups.keys():
             if not (group := moves.groups[name]).done:
                 group.update(view, now_s)
@@ -130,16 +130,16 @@ class MoveRecorder:
             self._requests[key] = _Request(marker, revision)
 
     def _check_assignment(self, view: ClusterView, group: str, now_s: float, *, is_new: bool) -> None:
-        """Follow the group from now on if it has begun to leave its node because of a request.
+        """Start tracking the group if it has begun to leave its node because of a request.
 
-        If `is_new` is False, the group may have begun earlier. Then nobody knows how long it has been away.
+        If `is_new` is False, the move may have begun earlier, so its downtime is unknown and it is not tracked.
         """
         known = view.assignments.get(group)
         if known is None or not known.record.is_moving:
             self._leaving.pop(group, None)
             return
         if known.record.phase == "choose":
-            return  # the group has left its node, and its replicas report what they have
+            return  # the group has left its node, and its replicas are reporting their positions
         now = known.record
         if self._leaving.get(group) == now.number:
             return

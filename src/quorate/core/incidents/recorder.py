@@ -1,12 +1,12 @@
-"""Find incidents in the replica: when an incident begins, what happens in it, and when it ends (design §1, promise 5).
+"""Detect incidents from the cache: when they begin, what happens, and when they end (design §1, promise 5).
 
-Every node that watches the same database finds the same incidents with the same ids, at slightly different times. So
-the node that is coordinator when an incident ends can write the record of the incident.
+Every node that watches the same store finds the same incidents with the same ids, at slightly different times. So
+whichever node is coordinator when an incident ends can write its record.
 
 `IncidentRecorder` remembers the state of every node and every suspicion, and compares only the records that changed. An
 incident begins when a node that owned groups goes down, when a node reports a suspension, or when an owner gives up a
-group. Nodes that lose their leases at the same time are one incident. An incident ends when all its groups are
-settled. The first call of `update` only records the present state and opens no incident.
+group. Nodes that lose their leases at the same time are one incident. An incident ends when all its groups have
+settled. The first call of `update` only records the current state and opens no incident.
 """
 
 from __future__ import annotations
@@ -38,10 +38,10 @@ MAX_OPEN_S = 1800.0
 """After this time (seconds) an incident is closed even if some of its groups are not settled."""
 ENDED_KEPT = 50
 SAME_CAUSE_S = 0.5
-"""Nodes that fail within so many seconds have the same cause. Nodes that only lose their leases get a lease more."""
+"""Node failures within this many seconds have the same cause. For a lost lease, one lease time is added."""
 REPORTS_S = 2.0
-"""How long an incident waits for more nodes with the same cause, in seconds. After a silence, it also waits for their
-links (rule 16)."""
+"""How long an incident waits for more nodes with the same cause, in seconds. After a network outage, it also waits
+for their links (rule 16)."""
 
 
 class SeenSuspicion(MutableState):
@@ -54,18 +54,18 @@ class SeenSuspicion(MutableState):
 
 
 class IncidentRecorder:
-    """Finds the incidents of the cluster, from the changes of the replica.
+    """Detects the cluster's incidents from changes of the cache.
 
-    The caller calls `update` after changes, and takes finished incidents from `ended`.
+    Call `update` after changes, and take finished incidents from `ended`.
     """
 
     def __init__(self, node: int = 0) -> None:
         self._node = node
         self.ended: dict[str, Incident] = {}
-        """Incidents that have ended but are not in the database yet, by id."""
+        """Incidents that have ended but are not in the store yet, by id."""
         self._open: dict[str, OpenIncident] = {}
         self._revisions: dict[str, set[str]] = {}
-        """The other ids that each ended incident can have in the database."""
+        """The other ids that each ended incident can have in the store."""
         self._members: dict[int, MemberRecord] = {}
         self._suspected: dict[int, SeenSuspicion] = {}
         self._failing: dict[str, tuple[float, str, str]] = {}
@@ -73,11 +73,8 @@ class IncidentRecorder:
         self._given_up: dict[str, int] = {}
         """Groups that have not recovered since an owner gave them up, each with its assignment number at that time."""
         self._owned: dict[str, Assignment] = {}
-        """For each group: its assignment at the last call of `update`.
-
-        The former assignments show which groups a lost node owned, even if the same change already brought their next
-        assignments.
-        """
+        """Each group's assignment at the last call of `update`. These show which groups a lost node owned, even if
+        the same change already brought their next assignments."""
         self._resumptions = NewResumptions()
         self._coordinator = 0
         self._begun = False
@@ -88,9 +85,9 @@ class IncidentRecorder:
         return bool(self._open)
 
     def update(self, view: ClusterView, changed: Iterable[str] | None, now_s: float, wall_s: float) -> None:
-        """Find out what the changed keys mean for incidents. If `changed` is None, every key may have changed.
+        """Update the incidents for the changed keys. If `changed` is None, every key may have changed.
 
-        `now_s` comes from a clock that never jumps. `wall_s` is the wall time that people see.
+        `now_s` comes from a monotonic clock. `wall_s` is the wall-clock time that users see.
         """
         kept = None if changed is None else list(dict.fromkeys(changed))
         nodes = view.authority.members.keys() if kept is None else _nodes(kept)
@@ -197,7 +194,7 @@ class IncidentRecorder:
             made.have_run.add(member.node)
             made.lapsed_s, made.waits_until_s = began_s, max(made.waits_until_s, now_s + REPORTS_S)
         if made.cause == "suspension" and not any(one.silent_ms for one in made.resumed.values()):
-            made.cause, made.node, made.detail = "node_lost", member.node, proof_text  # the others lost the database
+            made.cause, made.node, made.detail = "node_lost", member.node, proof_text  # the others lost the store
             made.detected_s = detected_s
         if stopped_s < detected_s - silent_s:
             made.timeline.add(stopped_s, lost, "no_authority")
@@ -223,8 +220,8 @@ class IncidentRecorder:
     ) -> OpenIncident | None:
         """Return the open incident of other nodes that began at the same time, or while one of them had no lease.
 
-        `has_run` is True if the machine of `node` ran, so that its trouble began at some time within its last lease.
-        Without a majority, a suspicion reaches the database only when the nodes resume, and so seems to be new.
+        `has_run` is True if the machine of `node` kept running, so that its problem began at some time within its last
+        lease. Without quorum, a suspicion reaches the store only when the nodes resume, and so appears to be new.
         """
         lease_s = timings_of(view.cluster_spec).lease_s
         for known in self._open.values():
@@ -266,7 +263,7 @@ class IncidentRecorder:
         self._open[made.id] = made
 
     def _add_silence(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
-        """Note that a lost node had only heard nobody. If that holds for several nodes, the networks have failed."""
+        """Record that a lost node had only been isolated. If that holds for several nodes, the networks have failed."""
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
@@ -324,14 +321,14 @@ class IncidentRecorder:
     def _free_id(self, revision: int) -> str:
         """Return an id that no other incident has.
 
-        An owner can report several groups in one transaction with one revision, and each group gets its own incident. A
-        node that forms the cluster ends the former incarnations of two nodes in one transaction.
+        An owner can report several groups in one transaction, and each group gets its own incident. A node that forms
+        the cluster ends the previous incarnations of two nodes in one transaction.
         """
         ids = (str(revision), *(f"{revision}.{further}" for further in range(2, len(self._open) + len(self.ended) + 3)))
         return next(own for own in ids if own not in self._open and own not in self.ended)
 
     def _add_preempted_group(self, view: ClusterView, group: str, now_s: float) -> None:
-        """Add a group to an incident if it had to make room for a group of the incident, or needs its failed copy."""
+        """Add a group to an incident if it was preempted by one of its groups, or needs one of its failed instances."""
         assigned, before = view.assignments.get(group), self._owned.get(group)
         if assigned is None or assigned.record.cause not in {"preempted", "followed"} or group not in view.groups:
             return

@@ -16,7 +16,7 @@ _TOLD = frozenset({"owner_lost", "excluded_this_round", "by_number"})
 
 
 class AffectedGroup(MutableState):
-    """Keeps what has happened to one group in an incident.
+    """Tracks one group during an incident.
 
     Times are seconds on the clock of the node that records the incident. A time is None if the step has not happened.
     """
@@ -51,9 +51,9 @@ class AffectedGroup(MutableState):
         self.outcome, self.done_s, self.why = outcome, now_s, why
 
     def update(self, view: ClusterView, now_s: float) -> list[str]:
-        """Return what has happened to the group since the last call, as codes of the catalogue of messages.
+        """Return what has happened to the group since the last call, as codes of the message catalog.
 
-        If the group has reached its final state, this function also records the end of the incident for the group.
+        If the group has reached its final state, also record its outcome.
         """
         known = view.assignments.get(self.group)
         if known is None or self.group not in view.groups:
@@ -93,7 +93,7 @@ class AffectedGroup(MutableState):
             if now_s >= self.gave_up_s + STAYS_S:
                 self.end("failed", self.gave_up_s, in_words(view, fact.gives_up))
         elif any(one.awaits_check for one in fact.resources.values()):
-            pass  # the group has started, but does not answer yet
+            pass  # the group has started, but its health check has not passed yet
         elif is_as_desired(view.resources_of.get(self.group, {}).values(), view.intent(self.group), fact):
             self.end("online", now_s)
             event_codes.append("online")

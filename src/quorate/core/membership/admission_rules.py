@@ -45,7 +45,7 @@ def barred(view: ClusterView, wall_s: float) -> frozenset[int]:
 
 
 def is_needed(view: ClusterView, node: int, wall_s: float) -> bool:
-    """Return True if a quarantine does not apply: the majority needs the node, or a group is down without it."""
+    """Return True if a quarantine is overridden, because quorum needs the node or a group is down without it."""
     voters = view.authority.voters
     if node in voters and not has_majority(voters, view.voters_up() - {node}):
         return True
@@ -56,9 +56,9 @@ def is_needed(view: ClusterView, node: int, wall_s: float) -> bool:
 
 
 def _lacks_vote_of(view: ClusterView, node: int) -> bool:
-    """Return True if the node would get a vote, and the loss of one more voter would end the majority.
+    """Return True if the node would get a vote, and the loss of one more voter would cost quorum.
 
-    Only a node that is up gets a vote, and after that loss nobody could admit it.
+    Only a node that is up gets a vote, and after that loss it could no longer be admitted.
     """
     voters, model, known = view.authority.voters, view.quorum_spec.model, view.nodes.get(node)
     has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_VOTERS)

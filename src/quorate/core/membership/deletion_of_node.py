@@ -1,8 +1,8 @@
-"""Delete the records of an evicted node: everything that the cluster database knows about the node (decision 0040).
+"""Delete everything that the cluster database knows about an evicted node (decision 0040).
 
-The last transaction deletes the node's own records. It also begins the replacement of the keys that all nodes share,
-because the evicted machine still has them. The node's facts and its entries in lists of owners grow with the cluster.
-If they do not fit into this transaction, earlier ones remove them.
+The last transaction deletes the node's own records. It also starts a rotation of the shared keys, because the evicted
+machine still has them. The node's statuses and its entries in owner lists grow with the cluster. If they do not fit
+into this transaction, earlier ones remove them.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from quorate.model.shared_keys import next_replacement
 
 MAX_TRACES: Final = 500
 MAX_TRACE_BYTES: Final = 512 << 10
-"""One transaction removes at most so many facts and entries, with about so many bytes. The database allows more."""
+"""The maximum number of writes, and their approximate size, in one cleanup transaction. etcd allows more."""
 
 
 def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> EvictedNode:
-    """Return the record that stays of an evicted node, by which the cluster recognises its machine later."""
+    """Return the tombstone of an evicted node, by which the cluster recognizes its machine later."""
     return EvictedNode(
         node=spec.node,
         name=spec.name,
@@ -40,9 +40,9 @@ def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> Ev
 def removal_of_traces(
     view: ClusterView, node: int, facts: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
-    """Return writes that delete facts of the node and remove it from lists of owners, and add their guards.
+    """Return the writes that delete the node's statuses and remove it from owner lists. Append their guards.
 
-    The second value is False if there are more than fit into one transaction.
+    The second value is False if they do not all fit into one transaction.
     """
     writes, size = list[Write](), 0
     for write, unchanged in _traces(view, node, facts):

@@ -1,4 +1,4 @@
-"""Find the versions of etcd in the reports of nodes, and refuse steps that etcd does not survive (decision 0246)."""
+"""Collect the etcd versions that nodes report, and reject unsafe upgrades and downgrades (decision 0246)."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 """Evict a node: find what prevents the eviction, and decide its next step (behaviours 02 §5.3, decision 0040).
 
-The request to evict a node lies in the node's intent. Each step is decided from the database and its list of members,
-so any process may end between two steps. A node that is up leaves by itself first, because its member record must not
-be deleted while it may have a lease. After the node has left, `core.quorum.votes` removes its vote and its database
-member. The records of the node are deleted only after its vote and its database member are gone.
+The request is in the node's intent. Each step is derived from the store and etcd's member list, so any process may
+crash between two steps. A node that is up first leaves by itself, because its member record must not be deleted while
+it may have a lease. Then `core.quorum.votes` removes its vote and its etcd member. Only after that are the node's
+records deleted.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def vote_obstacle(view: ClusterView, node: int) -> str:
             here = len(left & up)
             return f"without it only {here} of {len(left)} voters would be up, but {majority_of(len(left))} are needed"
     others = (settled | pending) - {node}
-    # With a light witness, the other node can remove this vote only if the record allows it to go on alone.
+    # With a light witness, the other node can remove this vote only if the record allows it to continue alone.
     needs_record = view.quorum_spec.model == "light_witness" and node in settled and len(others) == 1
     if needs_record and not may_go_on_alone(view, min(others)):
         why = light_witness_problem(view) or "its record does not allow that"
@@ -74,7 +74,7 @@ def stuck_groups(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the ids of the node's groups that no other node can take now."""
     owned = [group for group, known in view.assignments.items() if known.record.owner == node and group in view.groups]
     without = frozenset({node})
-    moving = (group for group in owned if not is_copy(group))  # a copy just ends
+    moving = (group for group in owned if not is_copy(group))  # a clone instance just stops
     return tuple(g for g in moving if place(view, view.groups[g].record, "move", without=without).best is None)
 
 
@@ -101,8 +101,7 @@ def next_eviction_step(
 ) -> EvictionStep:
     """Return the next step of the eviction of a node.
 
-    `member` is the id of the node's database member in etcd's list. `facts` are the keys of all facts that the node has
-    reported.
+    `member` is the id of the node's etcd member. `facts` are the keys of all status records of the node.
     """
     known, intent = view.nodes.get(node), view.node_intents.get(node)
     coordinator = view.authority.coordinator

@@ -1,11 +1,11 @@
-"""Limit how many nodes may be declared down within a time before an operator must check (decision 0065).
+"""Rate-limit how many nodes may be declared down before an operator must check (decision 0065).
 
-The coordinator writes every loss of a node, with its time, into that node's record
-(`quarantine.failure_count_transaction`). So a new coordinator knows of former losses. Losses that are not written yet
-count, too. A node that was only away and asks to be admitted again does not count as lost.
+The coordinator writes every loss of a node, with its time, to that node's record
+(`quarantine.failure_count_transaction`), so a new coordinator knows of previous losses. Losses that are not written yet
+count too. A node that was only unreachable and asks to be admitted again does not count as lost.
 
-The times of losses come from the coordinators' wall clocks. The times of losses decide only how long the cluster waits
-for a person, never which nodes may run resources.
+The times come from the coordinators' wall clocks. They decide only how long the cluster waits for an operator, never
+which nodes may run resources.
 """
 
 from __future__ import annotations

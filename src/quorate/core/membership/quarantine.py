@@ -1,12 +1,11 @@
-"""Keep nodes that fail again and again out of the cluster for some time (behaviours 02 §6, decision 0042).
+"""Keep nodes that fail repeatedly out of the cluster for some time (behaviours 02 §6, decision 0042).
 
-The coordinator counts each incarnation that ended without a clean stop, once. An outage of the whole cluster is
-no failure of its nodes. A node is not admitted before its last failure is counted.
-If the failures within an hour reach the cluster's threshold, the node is in quarantine. The
-quarantine lasts for its configured duration after the newest failure.
+The coordinator counts each incarnation that ended without a clean stop, once. An outage of the whole cluster is not
+counted against its nodes. A node is not admitted before its last failure is counted. If its failures within an hour
+reach the cluster's threshold, the node is in quarantine, for the configured duration after the last failure.
 
-The times of failures come from the coordinator's wall clock, in seconds. The times of failures decide only how long a
-node waits, never which nodes may run resources.
+The times come from the coordinator's wall clock, in seconds. They decide only how long a node waits, never which nodes
+may run resources.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ PERIOD_S: Final = 3600.0
 FAILURES_KEPT: Final = 64
 
 CLOCK_STEP_S: Final = 300.0
-"""The largest expected difference between the wall clocks of two coordinators, in seconds."""
+"""The maximum expected skew between the wall clocks of two coordinators, in seconds."""
 
 FAILURES: Final = frozenset({"lease_over", "watchdog", "ended", "fenced", "confirmed"})
 """Proofs of incarnations that ended without a clean stop."""
@@ -50,7 +49,10 @@ class CommonOutage:
         self._lease_until = self._renewed_at = 0.0
 
     def note(self, view: ClusterView, report: Report, profile_lease_s: float) -> None:
-        """Take the newest report of the sentinel. A longer lease can outlast an outage that ends those of others."""
+        """Process the sentinel's latest report.
+
+        A longer lease can outlast an outage in which those of others expire.
+        """
         if report.lease_until != self._lease_until:
             self._lease_until, self._renewed_at = report.lease_until, report.now
         heard = [one for one in report.heard if not one.silent]
@@ -99,9 +101,9 @@ def is_uncounted(view: ClusterView, node: int) -> bool:
 
 
 def is_back(view: ClusterView, node: int) -> bool:
-    """Return True if the node was declared down by its lease and asks to be admitted again.
+    """Return True if the node was declared down after its lease expired, and asks to be admitted again.
 
-    Such a node was only away, and the expulsion limit does not count it.
+    Such a node was only unreachable, and the expulsion limit does not count it.
     """
     member = view.authority.members.get(node)
     return member is not None and member.record.proof == "lease_over" and node in view.authority.joins
@@ -153,7 +155,7 @@ def quarantine(view: ClusterView, node: int, wall_s: float) -> Quarantine | None
 
 
 def waiting_in_quarantine(view: ClusterView, wall_s: float) -> list[int]:
-    """Return the nodes in quarantine that ask to be admitted and are heard. A request outlives a node that dies."""
+    """Return the nodes in quarantine that ask to be admitted and are heard. A join request alone may be stale."""
     up = view.authority.up()
     asking = (node for node in sorted(view.authority.joins.keys() - up.keys()) if quarantine(view, node, wall_s))
     return [node for node in asking if any(node in (view.authority.hears(other) or ()) for other in up)]

@@ -1,4 +1,4 @@
-"""Decide which node may replace its programs now. Only one node does so at a time (decision 0194)."""
+"""Decide which node may upgrade in place now. Only one node does so at a time (decision 0194)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from quorate.core.membership.versions import software_of
 
 
 def open_upgrade(view: ClusterView, node: int) -> str:
-    """Return the id of the request to upgrade the node that has no result yet; "" if there is none."""
+    """Return the id of the node's pending upgrade request; an empty string if there is none."""
     request, member = view.node_intent(node).upgrade, view.authority.up().get(node)
     if request is None or member is None or request.incarnation != member.record.incarnation:
         return ""
@@ -15,9 +15,9 @@ def open_upgrade(view: ClusterView, node: int) -> str:
 
 
 def next_upgrade(view: ClusterView) -> int:
-    """Return the node that may replace its programs now; 0 if there is none.
+    """Return the node that may upgrade in place now; 0 if there is none.
 
-    The request that was written first comes first. No node may while another one restarts its member of the database.
+    The oldest request goes first. No node may upgrade while another one restarts its etcd member.
     """
     if any(software_of(view, node).etcd.restarts for node in view.authority.up()):
         return 0

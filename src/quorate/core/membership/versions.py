@@ -19,11 +19,11 @@ PROPERTY_LEVELS: Final = {
     ("postgresql", "verify_schedule"): 4,
     ("replicated_disk", "disk_timeout_ms"): 4,
 }
-"""The functional level from which all nodes know each of the properties that are newer than version 1.0."""
+"""The functional level that each property newer than version 1.0 requires."""
 
 
 class Range(LocalValue):
-    """Holds ClusterHighestVersion and ClusterLowestVersion of a cluster, as numbers of releases."""
+    """A cluster's ClusterHighestVersion and ClusterLowestVersion, as release numbers."""
 
     highest: int
     lowest: int

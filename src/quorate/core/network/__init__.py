@@ -1,1 +1,1 @@
-"""Find out from the network itself whether a peer is alive, and which paths to the peer work."""
+"""Detect from heartbeats whether a peer is alive, and which network paths to it work."""

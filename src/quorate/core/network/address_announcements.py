@@ -1,13 +1,12 @@
-"""Decide when a node announces its own addresses to the neighbours on a network (RFC 5227, RFC 4861).
+"""Decide when a node announces its own addresses to its neighbors on a network (RFC 5227, RFC 4861).
 
-If a copy of a machine runs with the same addresses, the copy can get all packets for the original machine. The reason
-is that neighbours remember the hardware address that they heard last. The original machine then hears no other node. So
-a node that hears no other node on a network for half of the suspicion time announces its address there. With the
-announcement, the node gets its packets back before it suspects another node.
+If a clone of a machine runs with the same addresses, it can get all packets for the original, because neighbors cache
+the MAC address that they saw last. The original then hears no other node. So a node that hears no other node on a
+network for half the suspicion time announces its address there. It thus gets its packets back before it suspects
+another node.
 
-If the peers refuse a machine, because another machine counts as its node, the refused machine leaves the addresses to
-the other one. The refused machine announces the addresses only after a long silence, because the other machine may have
-been switched off.
+If the peers refuse a machine because another one counts as its node, the refused machine leaves the addresses to the
+other one. It announces them only after a long silence, because the other machine may have been powered off.
 """
 
 from __future__ import annotations
@@ -17,10 +16,8 @@ from dataclasses import dataclass
 from typing import Final
 
 GAP_S: Final = 0.5
-"""The shortest time between two announcements on one network, in seconds.
-
-While a network stays silent, each gap between two announcements is twice as long as the one before.
-"""
+"""The minimum interval between two announcements on one network, in seconds. It doubles while the network stays
+silent."""
 MAX_GAP_S: Final = 10.0
 REFUSED_AFTER_S: Final = 30.0
 

@@ -1,8 +1,8 @@
-"""Find nodes that are alive but do not hear each other, and tell a closed port from a node that has just died.
+"""Find nodes that are alive but do not hear each other, and tell a blocked port from a node that has just died.
 
-The nodes write into the database which peers they hear. The records about heard peers are slightly old. They may lack a
-node that has just started, and still show a node that has just died. So heartbeats between two nodes count as blocked
-only after a longer time than it takes to declare a lost node down.
+The nodes write to the store which peers they hear. These records are slightly stale: they may lack a node that has just
+started, and still show one that has just died. So heartbeats between two nodes count as blocked only after more time
+than it takes to declare a lost node down.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ Pair = tuple[int, int]
 
 
 def are_paths_late(view: ClusterView) -> bool:
-    """Return True if the cluster is so large that its nodes wait for their turn before they write their paths."""
+    """Return True if the cluster is so large that its nodes stagger the writes of their path statuses."""
     return len(view.nodes) > MAX_VOTERS
 
 
 def paths_turn_s(view: ClusterView, node: int, timings: Timings) -> float:
     """Return how many seconds a node waits before it writes which nodes it hears (decision 0269).
 
-    When a node joins or fails, every other node writes a new report. All nodes must read all these reports. So in
-    a large cluster, the reports come one after the other, and only when a takeover is over.
+    When a node joins or fails, every other node writes a new status, and all nodes must read all of them. So in a large
+    cluster these writes are staggered, and begin only when a takeover is over.
     """
     if not are_paths_late(view):
         return 0.0
@@ -56,7 +56,7 @@ def find_blocked_joiners(view: ClusterView) -> frozenset[Pair]:
 
 
 def possibly_down(view: ClusterView) -> frozenset[int]:
-    """Return the suspected nodes that count as up only because the cluster declares no further nodes down for now."""
+    """Return the suspected nodes that count as up only because the expulsion limit is reached."""
     if view.authority.expulsions_left != 0:
         return frozenset()
     return frozenset(node for node, known in view.authority.up().items() if known.record.suspicion is not None)
@@ -85,7 +85,7 @@ def _received(view: ClusterView, node: int) -> frozenset[int]:
 
 
 class BlockedPairTimers:
-    """Measures how long heartbeats have been blocked between each pair of nodes, according to the database."""
+    """Measures how long heartbeats have been blocked between each pair of nodes, according to the store."""
 
     def __init__(self) -> None:
         self._since: dict[tuple[Pair, tuple[str, str], tuple[str, str]], float] = {}

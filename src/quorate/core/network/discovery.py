@@ -1,7 +1,7 @@
-"""Find the networks that connect the nodes, from the nodes' reports about their network cards (behaviours 01 §5.5).
+"""Discover the networks that connect the nodes, from their network adapter statuses (behaviours 01 §5.5).
 
-`discover` compares the reports with the records of the database, and returns the records that must be written. No
-network or address is ever deleted: the last known address of a node is the best guess for its next address.
+`discover` compares the statuses with the stored records, and returns the records that must be written. No network or
+address is ever deleted: the last known address of a node is the best guess for its next one.
 """
 
 from __future__ import annotations
@@ -30,34 +30,34 @@ the machines.
 
 
 class Findings(LocalValue):
-    """Holds the records that must be written because the nodes reported new networks or addresses."""
+    """The records that must be written because the nodes reported new networks or addresses."""
 
     networks: tuple[NetworkSpec, ...] = ()
     """Records of new networks, and of known networks with a new subnet."""
     nodes: tuple[NodeSpec, ...] = ()
-    """Records of nodes whose addresses have changed, with the present addresses."""
+    """Records of nodes whose addresses have changed, with the current addresses."""
 
     def __bool__(self) -> bool:
         return bool(self.networks or self.nodes)
 
 
 class _Sighting(MutableState):
-    """Remembers which nodes have an address in a subnet, and which other subnets are on the same network cards."""
+    """Which nodes have an address in a subnet, and which other subnets are on the same adapters."""
 
     addresses: dict[int, str] = {}
     beside: list[frozenset[Subnet]] = []
 
 
 def service_addresses(view: ClusterView) -> frozenset[str]:
-    """Return the addresses that belong to resources, which are all property values that are addresses."""
+    """Return the virtual IPs: all property values of resources that are IP addresses."""
     values = (value for known in view.resources.values() for value in known.record.properties.values())
     return frozenset(address for value in values if isinstance(value, str) and (address := _address(value)))
 
 
 def reportable(view: ClusterView, adapters: Iterable[AdapterFact]) -> tuple[AdapterFact, ...]:
-    """Return the addresses of a node's network cards that the node must report.
+    """Return a node's adapters with the addresses that it must report.
 
-    Addresses of resources, fabric addresses and link-local addresses are left out.
+    Virtual IPs, fabric addresses and link-local addresses are left out.
     """
     services = service_addresses(view)
     fabric = _fabric(view)
@@ -70,7 +70,7 @@ def reportable(view: ClusterView, adapters: Iterable[AdapterFact]) -> tuple[Adap
 
 
 def is_other_machine(before: Iterable[AdapterFact], now: Iterable[AdapterFact]) -> bool:
-    """Return True if a node has none of its former network cards any more. Another machine then runs as the node."""
+    """Return True if a node has none of its previous MAC addresses, so that another machine runs as the node."""
     former, present = ({card.hardware_address for card in cards} - {""} for cards in (before, now))
     return bool(former and present) and not former & present
 
@@ -213,7 +213,7 @@ def _overlap(subnet: Subnet, prefix: str) -> bool:
 
 
 def _other_family(subnet: Subnet, sighting: _Sighting, networks: Mapping[str, NetworkSpec]) -> NetworkSpec | None:
-    """Return the IPv4 network that belongs to an IPv6 subnet, or the reverse, because both are on the same cards."""
+    """Return the network of the other IP version that is on the same adapters as this subnet, or None."""
     for spec in networks.values():
         prefixes = {ipaddress.ip_network(prefix) for prefix in spec.prefixes}
         if all(prefix.version != subnet.version for prefix in prefixes) and all(

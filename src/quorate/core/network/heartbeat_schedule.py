@@ -1,8 +1,8 @@
-"""Decide when a node sends its regular heartbeats, so that all nodes of a cluster are awake at the same times.
+"""Decide when a node sends its regular heartbeats, so that all nodes of a cluster wake up at the same times.
 
 The coordinator sends its heartbeats by its own timer. Every other node sends half an interval after it has received a
-heartbeat of the coordinator. So a node wakes about twice in each interval, and an acknowledgement in a heartbeat is
-only half an interval old (decision 0199). If the coordinator is silent, each node goes on by its own timer.
+heartbeat of the coordinator. So a node wakes about twice per interval, and an acknowledgement in a heartbeat is only
+half an interval old (decision 0199). If the coordinator is silent, each node falls back to its own timer.
 
 The sentinel loads this module, so it uses the standard library only.
 """
@@ -26,16 +26,16 @@ class HeartbeatSchedule:
         return min(self._due_at.values())
 
     def take_due(self, now: float, *, all_peers: bool) -> frozenset[float]:
-        """Return the intervals whose heartbeats are due, or all intervals, and begin these intervals again."""
+        """Return the intervals whose heartbeats are due, or all intervals, and restart their timers."""
         due = frozenset(interval for interval, at in self._due_at.items() if all_peers or at <= now)
         for interval_s in due:
             self._due_at[interval_s] = now + interval_s
         return due
 
     def follow(self, coordinator: int, now: float) -> None:
-        """Let the next heartbeats follow half an interval after the coordinator's heartbeat, which arrived just now.
+        """Schedule the next heartbeats half an interval after the coordinator's, which has just arrived.
 
-        No heartbeat comes more than a quarter of the interval later than before, so a new rhythm causes no suspicion.
+        No heartbeat is delayed by more than a quarter of the interval, so the phase shift causes no suspicion.
         """
         interval_s = self._paces.of(coordinator).heartbeat_s
         self._due_at[interval_s] = min(now + interval_s / 2, self._due_at[interval_s] + interval_s / 4)

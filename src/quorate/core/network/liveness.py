@@ -1,7 +1,6 @@
-"""Record which peers this node hears on which networks, and since when a peer is silent.
+"""Record which peers this node hears on which networks, and since when a peer has been silent.
 
-If the sentinel process itself was stopped for some time, the silence of the peers in that time does not count
-(`stalled`).
+Time in which the sentinel process itself was stalled does not count as silence of the peers (`stalled`).
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from quorate.core.authority.messages import Heartbeat, Peer
 MISSED_LIMIT = 2
 """A path counts as lost if it misses this number of heartbeats that another network delivered."""
 _NEWS: Final = attrgetter("ended", "released_epoch", "up", "acting", "epoch", "heard", "suspended")
-"""Returns the fields of a heartbeat that are news if they change."""
+"""Returns the fields of a heartbeat whose change is significant."""
 
 
 @dataclass(slots=True)
@@ -28,7 +27,7 @@ class _PeerHeartbeat:
     by_network: dict[str, tuple[float, int]] = field(default_factory=dict)
     """For each network: when the peer's last heartbeat arrived there, and its serial number."""
     excused_until: float = 0.0
-    """Silence before this time does not count, because the peer rested."""
+    """Silence before this time does not count, because the peer's heartbeats were paused."""
 
     def silent_s(self, now: float) -> float:
         return now - max(self.at, self.excused_until)
@@ -46,10 +45,7 @@ class PeerMonitor:
         self._latest_heartbeats: dict[Peer, _PeerHeartbeat] = {}
         self._watched: dict[Peer, float] = {}
         self._due = 0.0
-        """Time before which no watched peer becomes silent.
-
-        If this time is in the past, it must be calculated again.
-        """
+        """The time before which no monitored peer becomes silent. Once it is in the past, it must be recalculated."""
 
     def set_intervals(self, paces: Paces) -> None:
         """Use the heartbeat intervals and suspicion times of `paces` from now on."""
@@ -84,34 +80,32 @@ class PeerMonitor:
             del self._latest_heartbeats[peer]
 
     def watch(self, peers: tuple[Peer, ...], now: float) -> None:
-        """Find silent peers only among `peers` from now on. The silence of a new peer is counted from now."""
+        """Monitor only `peers` from now on. The silence of a new peer is counted from now."""
         self._watched = {peer: self._watched.get(peer, now) for peer in peers}
         self._due = 0.0
 
     def excuse(self, peer: Peer, until: float) -> None:
-        """Let a resting peer count as heard until this time. That never delays the suspicion of a watched peer."""
+        """Ignore a resting peer's silence until this time. That never delays the suspicion of a monitored peer."""
         if peer in self._latest_heartbeats:
             self._latest_heartbeats[peer].excused_until = until
 
     def stalled(self, for_s: float, now: float) -> None:
-        """Do not count the time in which this process was stopped as silence of the peers.
+        """Do not count the time in which this process was stalled as silence of the peers.
 
-        Only the time of the stop is left out, because a machine with too little processor time stops the process again
-        and again.
+        Only the stall itself is left out, because a machine that is short of CPU time stalls the process repeatedly.
         """
         self._watched = {peer: min(now, self._last(peer) + for_s) for peer in self._watched}
         self._due = 0.0
 
     def silent(self, now: float) -> tuple[Peer, ...]:
-        """Return the watched peers that were heard on no network for the suspicion time (design §4 rule 5)."""
+        """Return the monitored peers that were heard on no network for the suspicion time (design §4 rule 5)."""
         return tuple(peer for peer in self._watched if now - self._last(peer) >= self._limit_s(peer))
 
     def deadline(self, now: float) -> float | None:
-        """Return when the caller must look for silent peers again, because no watched peer becomes silent before.
+        """Return when the caller must check for silent peers again. No monitored peer becomes silent before.
 
-        The returned time is calculated again only shortly before it, because a heartbeat can only make it later.
-        `deadline` is called after every datagram. With 64 nodes, a new calculation after every datagram took a third of
-        a coordinator's processor time.
+        The result is cached until shortly before that time, because a heartbeat can only postpone it. This is called
+        after every datagram: with 64 nodes, recalculating it each time took a third of a coordinator's CPU time.
         """
         if self._due <= now + self._quickest_s:
             due = [self._last(peer) + self._limit_s(peer) for peer in self._watched]
@@ -129,7 +123,7 @@ class PeerMonitor:
         )
 
     def heard(self, now: float) -> dict[Peer, Heartbeat]:
-        """Return the latest heartbeat of each peer that was heard within its suspicion time, or rests."""
+        """Return the latest heartbeat of each peer that was heard within its suspicion time, or is resting."""
         return {
             peer: one.heartbeat
             for peer, one in self._latest_heartbeats.items()

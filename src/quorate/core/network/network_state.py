@@ -1,8 +1,8 @@
-"""Find the states of networks and their interfaces (behaviours 01 §5.3 and §5.4).
+"""Derive the states of networks and their interfaces (behaviours 01 §5.3 and §5.4).
 
-Two interfaces reach each other if both nodes report that they hear the other node on this network, and if both cards
-have a link. If the network carries no heartbeats because of its role, or if the nodes have not reported yet, only the
-links count.
+Two interfaces reach each other if both nodes report that they hear the other on this network, and if both adapters have
+a link. If the network carries no heartbeats because of its role, or if the nodes have not reported yet, only the links
+count.
 """
 
 from __future__ import annotations
@@ -23,8 +23,7 @@ class NetworkInterface(LocalValue):
     address: str
     """The address at which other nodes reach this node on the network."""
     adapter: AdapterFact | None
-    """The network card with this address; None if the node has not reported its cards or does not have the address any
-    more."""
+    """The adapter with this address; None if the node has not reported its adapters, or no longer has the address."""
     state: InterfaceState = "unknown"
     unreachable: tuple[int, ...] = ()
     """Nodes that are up but that this node does not reach on the network."""
@@ -39,7 +38,7 @@ class NetworkStatus(LocalValue):
 
 
 def network_status(view: ClusterView, network: NetworkSpec) -> NetworkStatus:
-    """Return the state of a network and its interfaces, according to the replica."""
+    """Return the state of a network and its interfaces, according to the cache."""
     interfaces = [made for node in sorted(view.nodes) if (made := _interface(view, view.nodes[node].record, network))]
     members = view.authority.up()
     up = {i.node: i for i in interfaces if i.node in members}
@@ -65,7 +64,7 @@ def network_statuses(view: ClusterView) -> tuple[NetworkStatus, ...]:
 
 
 def adapter_of(view: ClusterView, node: int, network: NetworkSpec, address: str) -> AdapterFact | None:
-    """Return the node's network card with `address`, or else any card with an address in the network."""
+    """Return the node's adapter with `address`, or else any adapter with an address in the network."""
     known = view.adapters.get(node)
     adapters = known.record.adapters if known else ()
     if exact := [a for a in adapters if any(text.partition("/")[0] == address for text in a.addresses)]:
@@ -84,21 +83,21 @@ def _interface(view: ClusterView, node: NodeSpec, network: NetworkSpec) -> Netwo
 
 
 def _carries(view: ClusterView, interface: NetworkInterface) -> bool:
-    """Return True if the network card of the interface has a link.
+    """Return True if the interface's adapter has a link.
 
-    If the node has not reported its cards in this incarnation, the function assumes that there is a link.
+    If the node has not reported its adapters in this incarnation, assume that it has one.
     """
     if interface.adapter is not None:
         return interface.adapter.has_link
     fact = view.adapters.get(interface.node)
     member = view.authority.members.get(interface.node)
     has_reported = fact is not None and member is not None and fact.record.incarnation == member.record.incarnation
-    # No card is reported for a loopback address, or for the addresses of a node that cannot read its cards.
+    # No adapter is reported for a loopback address, or by a node that cannot read its adapters.
     return not has_reported or not interface.address or ipaddress.ip_address(interface.address).is_loopback
 
 
 def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] | None:
-    """Return the nodes that `node` hears on the network, as `node` reported in its present incarnation.
+    """Return the nodes that `node` hears on the network, as it reported in its current incarnation.
 
     Return None if `node` has not reported yet. A node that was admitted after the report counts as heard.
     """

@@ -1,7 +1,7 @@
-"""Find the nodes whose heartbeats say more than their member records. No proof depends on this module.
+"""Find the nodes whose member records are stale, judging by their heartbeats. No proof depends on this module.
 
 A member record says *up* until a coordinator has declared the node down. After a power loss of all nodes, or at the
-expulsion limit, that takes a while, and the node's last report still calls its groups online.
+expulsion limit, that takes a while, and the node's last status still shows its groups as online.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import possibly_down
 
 SLOW_ENDING_S: Final = 2.0
-"""If a node has not ended its resources so many seconds after its lease, its own status says so."""
+"""If a node has not stopped its resources this many seconds after its lease expired, its own status says so."""
 
 
 def nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[int]:
@@ -38,7 +38,7 @@ def nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[int
 
 
 def ending_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
-    """Return the nodes that have lost their lease a while ago, and have not finished ending their resources."""
+    """Return the nodes that lost their lease a while ago, and have not finished stopping their resources."""
     found = {node} if report.is_ending and report.now - report.lease_until >= SLOW_ENDING_S else set()
     for one in report.heard:
         if one.up or one.silent or one.ended == one.peer.incarnation or one.peer.node in view.authority.joins:

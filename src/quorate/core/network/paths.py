@@ -1,15 +1,14 @@
-"""Measure every path to every peer: when it last worked, its round trip time, and its losses (behaviours 02 §4.1).
+"""Measure every path to every peer: when it last worked, its round-trip time, and its losses (behaviours 02 §4.1).
 
 The sentinel loads this module, so it uses the standard library only.
 
-A path is lost if no heartbeat came over it for the suspicion time. A lost path works again as soon as the next
-heartbeat arrives. A new path counts as working until the suspicion time has passed. Round trip times are measured with
-heartbeats (`core.network.sessions`).
+A path is lost if no heartbeat came over it for the suspicion time, and works again as soon as the next one arrives. A
+new path counts as working until the suspicion time has passed. Round-trip times are measured with heartbeats
+(`core.network.sessions`).
 
-A path can carry heartbeats and lose every large packet, for example if one switch port has a smaller MTU than the
-cards. Connections of the database hang on a path that loses large packets. So after every eighth heartbeat a datagram
-follows that is as large as the network allows. If three large datagrams in a row do not arrive, in either direction,
-the path counts as one that loses large packets.
+A path can carry heartbeats and drop every large packet, for example if one switch port has a smaller MTU than the
+adapters. Connections of etcd hang on such a path. So every eighth heartbeat is followed by an MTU-sized datagram. If
+three of these in a row do not arrive, in either direction, the path counts as one that loses large packets.
 """
 
 from __future__ import annotations
@@ -25,13 +24,13 @@ from quorate.core.authority.heartbeat_intervals import Paces
 WINDOW = 64
 """Lost heartbeats are counted among this number of recent heartbeats."""
 SMOOTHING = 8
-"""Each new round trip time counts for one eighth of the average, as in RFC 6298."""
+"""Each new round-trip time has a weight of one eighth in the moving average, as in RFC 6298."""
 LARGE_EVERY = 8
 """A large datagram is sent after this number of heartbeats."""
 LARGE_MISSED_LIMIT = 3 * LARGE_EVERY
 """If more heartbeats than this arrive without a large datagram, the path counts as one that loses large packets."""
 MAX_HISTORY = 40
-"""The largest number of heartbeats that the history of a lost path can show (behaviours 05 §1, RouteHistoryLength)."""
+"""The maximum number of heartbeats in the history of a lost path (behaviours 05 §1, RouteHistoryLength)."""
 
 
 class PathState(NamedTuple):
@@ -43,7 +42,7 @@ class PathState(NamedTuple):
     silent_ms: int
     """Time since the last heartbeat on this path; -1 if no heartbeat has arrived yet."""
     round_trip_us: int
-    """Average round trip time, in which new values count more; -1 if no round trip was measured yet."""
+    """Smoothed round-trip time; -1 if none was measured yet."""
     expected: int
     """The number of recent heartbeats that should have arrived on this path."""
     missing: int
@@ -52,10 +51,7 @@ class PathState(NamedTuple):
     """The last heartbeats of a lost path, each as serial number and milliseconds before the loss; empty for a working
     path."""
     received: bool = False
-    """True if datagrams of the peer arrive here.
-
-    If the path is lost all the same, our datagrams do not reach the peer.
-    """
+    """True if datagrams of the peer arrive here. If the path is lost anyway, our datagrams do not reach the peer."""
     loses_large_packets: bool = False
     """True if heartbeats pass, but large packets are lost in at least one direction."""
 
@@ -63,7 +59,7 @@ class PathState(NamedTuple):
 def has_healed(before: Iterable[PathState], now: Iterable[PathState]) -> bool:
     """Return True if a path that was lost works again.
 
-    Machines behind the fault may have forgotten where the service addresses are, or have learned a former owner.
+    Machines behind the fault may have forgotten where the virtual IPs are, or have learned a previous owner.
     """
     lost = {(path.node, path.network) for path in before if not path.heard}
     return any(path.heard and (path.node, path.network) in lost for path in now)
@@ -120,7 +116,7 @@ class PeerPaths:
         self._networks: dict[int, tuple[str, ...]] = {}
 
     def excuse(self, node: int, until: float) -> None:
-        """Let the silence of a resting peer count only from this time, which is infinite as long as it rests."""
+        """Ignore the silence of a resting peer until this time, which is infinite as long as it rests."""
         self._excused_until[node] = until
         (self._resting.add if until == math.inf else self._resting.discard)(node)
 
@@ -242,7 +238,7 @@ class PeerPaths:
         return frozenset(key for key, path in self._paths.items() if path.lost)
 
     def stalled(self, now: float) -> None:
-        """Count the silence of all paths from now, because this process was stopped for some time."""
+        """Count the silence of all paths from now, because this process was stalled."""
         for path in self._paths.values():
             path.since = now
 

@@ -1,11 +1,11 @@
-"""Decide when the heartbeats between two nodes may rest, because no lease and no vote depends on them (decision 0268).
+"""Pause the heartbeats between two nodes while no lease and no vote depends on them (decision 0268).
 
-A peer rests as soon as one of its heartbeats has arrived on all networks, and says that the peer hears this node. The
-silence of a resting peer does not count. When the rest ends, this node sends heartbeats at the usual interval again.
-The peer answers each of them at once, so a healthy pair rests again after one round trip. A pair with a fault never
-rests.
+A peer whose heartbeats are paused is *resting*. It rests as soon as one of its heartbeats has arrived on all networks
+and says that it hears this node. The silence of a resting peer does not count. When the rest ends, this node sends
+heartbeats at the usual interval again. The peer replies to each immediately, so a healthy pair rests again after one
+round trip. A pair with a fault never rests.
 
-Each node decides alone, and answers whenever the peer asks. So two nodes need not agree on anything.
+Each node decides alone, and always replies on request. So two nodes need not agree on anything.
 
 The sentinel loads this module, so it uses the standard library only.
 """
@@ -19,10 +19,10 @@ from quorate.core.authority.messages import Heartbeat, Order, Peer
 
 
 class RestingPeers:
-    """Knows from which peers one node expects no heartbeats at present. Times are seconds since its boot."""
+    """Tracks the peers whose heartbeats are currently paused. Times are seconds since this node booted."""
 
     def __init__(self, node: int, excuse: Callable[[Peer, float], None]) -> None:
-        """`excuse` gets a peer, and the time until which its silence does not count."""
+        """`excuse` is a callback that gets a peer, and the time until which its silence is ignored."""
         self._node, self._excuse = node, excuse
         self._resting: dict[int, tuple[Peer, float]] = {}
         """For each resting node: its incarnation, and the end of the rest."""
@@ -38,9 +38,9 @@ class RestingPeers:
         return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
 
     def is_complete(self, heartbeat: Heartbeat, network: str, networks: Collection[str], now: float) -> bool:
-        """Note the arrival of a heartbeat. Return True if it has just shown that all paths to its sender work.
+        """Record the arrival of a heartbeat. Return True if it has just shown that all paths to its sender work.
 
-        A new heartbeat ends a rest, so that a network which does not deliver it is noticed.
+        A new heartbeat ends a rest, so that a network that does not deliver it is noticed.
         """
         node = heartbeat.sender.node
         newest, missing = self._awaited.get(node) or (None, set())
@@ -55,7 +55,7 @@ class RestingPeers:
         return was_last and self._node in heartbeat.heard
 
     def rest(self, peer: Peer, until: float) -> None:
-        """Expect no heartbeats of a peer until this node asks for them, which is due at `until`."""
+        """Expect no heartbeats from a peer until this node requests them again, which is due at `until`."""
         self._resting[peer.node] = peer, until
         self._excuse(peer, float("inf"))
 
@@ -70,14 +70,14 @@ class RestingPeers:
             self.wake(node, now)
 
     def follow(self, order: Order, now: float) -> bool:
-        """Wake the peers that may not rest any more. Return True if there are any."""
+        """Wake the peers that the order no longer allows to rest. Return True if there are any."""
         needed = [node for node, (peer, _) in self._resting.items() if not self.allows(order, peer)]
         for node in needed:
             self.wake(node, now)
         return bool(needed)
 
     def notice(self, working: AbstractSet[object]) -> None:
-        """Let all rests be over if something has stopped working, because one fault often affects several paths."""
+        """End all rests if something has stopped working, because one fault often affects several paths."""
         former, self._working = self._working, working
         if not former <= working:
             self._resting = {node: (peer, 0.0) for node, (peer, _) in self._resting.items()}

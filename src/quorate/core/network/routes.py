@@ -1,11 +1,11 @@
-"""Choose the network over which the connections of the database reach each peer (design §3).
+"""Choose the network over which etcd's connections reach each peer (design §3).
 
-A route uses the working network with the lowest metric. Among equal networks, it uses the first by name. So both nodes
-of a pair choose the same one, as a strict reverse path filter and a stateful firewall demand.
+A route uses the working network with the lowest metric, and among equal networks the first by name. So both nodes of a
+pair choose the same one, as a strict reverse path filter and a stateful firewall require.
 
-A route returns to a better network only after the better network has worked for some time. So an
-unstable network does not move the route again and again. A network that loses large packets is used only if no other
-network works, because connections would hang on it although heartbeats pass.
+A route returns to a better network only after that has worked for some time, so that an unstable network does not make
+it flap. A network that loses large packets is used only if no other one works, because connections would hang on it
+although heartbeats pass.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ BETTER_AFTER_S: Final = 5.0
 
 
 class RouteChoice:
-    """Chooses the networks over which the database connections of one node reach its peers."""
+    """Chooses the networks over which the etcd connections of one node reach its peers."""
 
     def __init__(self) -> None:
         self.metrics: Mapping[str, int] = {}
@@ -37,7 +37,7 @@ class RouteChoice:
         """
         present = self.chosen.get(node)
         if present not in networks:
-            present = None  # the role or the name of the present network was changed, so it is not used any more
+            present = None  # the current network is no longer used, because its role or name was changed
         usable = [network for network in whole or working if network in networks]
         if present is not None and not usable:
             return ()
@@ -52,7 +52,7 @@ class RouteChoice:
         self._better_since.pop(node, None)
 
     def _is_better(self, node: int, best: str, present: str | None, now: float) -> bool:
-        """Return True if `best` has been better than the present network for some time."""
+        """Return True if `best` has been better than the current network for some time."""
         if best == present:
             self._better_since.pop(node, None)
             return False

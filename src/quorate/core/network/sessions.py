@@ -2,21 +2,20 @@
 
 A sentinel draws a random session number when it starts. A datagram names the session of its sender and the session for
 which it is meant. A datagram from node A to node B also contains an *echo*: the send time of the newest heartbeat that
-A has received from B. With the echo, the datagram says for how long A has held that heartbeat. All times are
-compared on the receiver's own clock. Two clocks are never compared, because they drift apart, and a paused guest's
-clock stays behind for good.
+A has received from B, and for how long A has held it. All times are compared on the receiver's own clock. Two clocks
+are never compared, because they drift apart, and a paused guest's clock stays behind permanently.
 
-- *Does the datagram come from a living peer?* Only if the echo left this node at most the suspicion time ago. The time
-  for which the peer held the echo does not count. So a datagram that somebody recorded or delayed proves nothing.
-- *Which session of the peer counts?* Another session replaces the present session only with a newer echo than all
-  echoes of the present session. The newer echo must have been sent within the last suspicion time. A replaced session
-  can prove itself again in the same way. So a copy of a machine cannot shut out the original machine.
+- *Does the datagram come from a live peer?* Only if the echo left this node at most the suspicion time ago, not
+  counting the time for which the peer held it. So a replayed or delayed datagram proves nothing.
+- *Which session of the peer counts?* Another session replaces the current one only with an echo that is newer than all
+  echoes of the current session, and was sent within the last suspicion time. A replaced session can prove itself again
+  in the same way. So a clone of a machine cannot lock out the original.
 - *What if the other session belongs to another boot?* A machine that boots is silent for some time. So a session of
-  another boot is refused until the present session has been silent for the suspicion time.
-- *What if two sessions are alive at the same time?* In this case two machines claim to be the same node. The machine
-  whose incarnation is in the database counts for as long as it is alive.
+  another boot is refused until the current session has been silent for the suspicion time.
+- *What if two sessions are alive at the same time?* Then two machines claim to be the same node. The one whose
+  incarnation is in the store counts for as long as it is alive.
 
-The address of the sender decides nothing, because nodes get new addresses.
+The sender's address decides nothing, because nodes get new addresses.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ CLAIM_KEPT_S: Final = 5.0
 
 
 class Envelope(NamedTuple):
-    """Holds what every datagram contains besides its message, to prove that it is new."""
+    """The header that every datagram carries besides its message, as protection against replay."""
 
     session: int
     """The number of the sender's own session."""
@@ -46,11 +45,8 @@ class Envelope(NamedTuple):
     """True if the echoed heartbeat came over the same network as this datagram, so that the round trip can be
     measured."""
     reply: int = 0
-    """0 for a datagram that is no answer, 1 for an answer to it, 2 for an answer to an answer.
-
-    No node answers a datagram with the number 2. On a path that is slower than the suspicion time, no answer proves
-    anything. Without this limit, two nodes would answer each other for ever there.
-    """
+    """0 for an original datagram, 1 for a reply, 2 for a reply to a reply, which is never replied to. On a path that
+    is slower than the suspicion time, no reply proves anything, so without this limit two nodes would reply forever."""
 
 
 class SenderIdentity(NamedTuple):
@@ -64,14 +60,14 @@ UNKNOWN_SENDER: Final = SenderIdentity("", "")
 
 
 class Receipt(NamedTuple):
-    """Says what a datagram proves, and whether this node must answer it."""
+    """What a datagram proves, and whether this node must reply to it."""
 
     proves_peer_alive: bool
     """True if the datagram is new, meant for this session, and has a fresh echo."""
     answer: bool
-    """True if this node must send a heartbeat back at once, so that the sender's session can prove itself."""
+    """True if this node must send a heartbeat back immediately, so that the sender's session can prove itself."""
     refused: bool = False
-    """True if another machine counts as the sender's node. The answer tells the sender that it is refused."""
+    """True if another machine counts as the sender's node. The reply tells the sender that it is refused."""
 
 
 @dataclass(slots=True)
@@ -110,12 +106,12 @@ class PeerSessions:
         self.own = own
         """This sentinel's own session number; never 0."""
         self.recorded: Mapping[int, str] = {}
-        """For each node that is up: the incarnation that the database records."""
+        """For each node that is up: the incarnation that the store records."""
         self._peers: dict[int, _Peer] = {}
         self.sent = 0
-        """How many datagrams this session has sent. The sentinel's next program continues this count."""
+        """How many datagrams this session has sent. The count continues when the sentinel re-executes itself."""
 
-    # ---------------------------------------------------------------- questions
+    # ---------------------------------------------------------------- queries
 
     def current(self, node: int) -> int:
         """Return the session of `node` that counts; 0 if no session of this node has proved to be alive yet."""
@@ -129,7 +125,7 @@ class PeerSessions:
     # ---------------------------------------------------------------- sending
 
     def address(self, node: int, network: str, now: float) -> Envelope:
-        """Return the envelope of a datagram to the session of `node` that counts."""
+        """Return the envelope for a datagram to the current session of `node`."""
         peer = self._peers.get(node)
         session = peer.sessions.get(peer.current) if peer is not None else None
         self.sent += 1
@@ -143,7 +139,7 @@ class PeerSessions:
         return Envelope(self.own, peer.current, self.sent, sent_at, round((now - came_at) * 1e6), here)
 
     def answer(self, envelope: Envelope, sent_at: float) -> Envelope:
-        """Return the envelope of an answer to a heartbeat that arrived just now and was sent at `sent_at`."""
+        """Return the envelope for a reply to a heartbeat that has just arrived and was sent at `sent_at`."""
         self.sent += 1
         return Envelope(self.own, envelope.session, self.sent, sent_at, 0, echo_here=True, reply=envelope.reply + 1)
 
@@ -217,7 +213,7 @@ class PeerSessions:
         now: float,
         limit_s: float,
     ) -> Receipt:
-        """Decide what a heartbeat proves that comes from a session of the peer that does not count at present."""
+        """Decide what a heartbeat proves that comes from a session other than the peer's current one."""
         present = peer.sessions.get(peer.current)
         present_is_alive = present is not None and now - present.proved_at <= self._required_silence_s(
             peer, envelope, now, limit_s
@@ -235,7 +231,7 @@ class PeerSessions:
             proved = False
         if not proved:
             if refused and fresh:
-                # This session is alive, although the present session always echoes a newer heartbeat, because both send
+                # This session is alive, although the current session always echoes a newer heartbeat, because both send
                 # at the same interval.
                 refused_session = peer.sessions.setdefault(
                     envelope.session, _Session(sender_identity, now, now, refused=True)
@@ -243,15 +239,15 @@ class PeerSessions:
                 if self._is_new(envelope, refused_session, network) and now - refused_session.first_proved_at > limit_s:
                     peer.claimed_at = now
             elif refused and _is_claimed_twice(peer, now) and self._is_new_of_refused(peer, envelope, network):
-                peer.claimed_at = now  # the refused session is still alive, although no answer reaches it
+                peer.claimed_at = now  # the refused session is still alive, although no reply reaches it
             return Receipt(proves_peer_alive=False, answer=envelope.reply == 0, refused=refused)
         session = peer.sessions.setdefault(envelope.session, _Session())
         self._proved(session, envelope, sender_identity, now)
         session.received[network] = (sent_at, now)
         session.counters[network] = envelope.counter
         if present is not None and present_is_alive:
-            # A machine that boots within the suspicion time seems to be alive beside its former boot, for at most the
-            # suspicion time.
+            # A machine that reboots within the suspicion time seems to be alive beside its previous boot, for at most
+            # that time.
             lasts = now - session.first_proved_at > limit_s
             twice = session.replaced or (refused and (lasts or _is_claimed_twice(peer, now)))
             if twice:
@@ -277,10 +273,10 @@ class PeerSessions:
 
     @staticmethod
     def _required_silence_s(peer: _Peer, envelope: Envelope, now: float, limit_s: float) -> float:
-        """Return for how many seconds the present session must be silent before the sender's session may replace it.
+        """Return how many seconds the current session must be silent before the sender's session may replace it.
 
-        If two machines claim the node, the refused machine waits longer, because the sentinel of the other machine may
-        only be restarting.
+        If two machines claim the node, the refused one waits longer, because the sentinel of the other may only be
+        restarting.
         """
         session = peer.sessions.get(envelope.session)
         waits = session is not None and session.refused and _is_claimed_twice(peer, now)
@@ -289,7 +285,7 @@ class PeerSessions:
     def _prefers(self, node: int, other: _Session, present: _Session) -> bool:
         """Return True if `other` must replace the `present` session while both are alive.
 
-        The session whose incarnation is in the database counts.
+        The session whose incarnation is in the store wins.
         """
         recorded = self.recorded.get(node)
         return (

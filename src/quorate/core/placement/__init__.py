@@ -1,1 +1,1 @@
-"""Choose the node that should own a group, and the groups that must make room for it."""
+"""Choose the node that should own a group, and the groups that must be preempted for it."""

@@ -16,7 +16,7 @@ from quorate.model.resources.workload import GroupSpec, Reason
 
 
 class Candidate(LocalValue):
-    """Names a node that could own the group, and the reason for its rank."""
+    """A node that could own the group, and the reason for its rank."""
 
     node: int
     reason: Reason
@@ -43,10 +43,10 @@ def place(
     without: frozenset[int] = frozenset(),
     room: bool = True,
 ) -> Placement:
-    """Return the nodes that can own the group, the best first.
+    """Return the nodes that can own the group, best first.
 
-    `owner` is the present owner. The nodes in `without` cannot get the group in this call. If `room` is False, every
-    node counts as large enough, which shows the best node if other groups make room.
+    `owner` is the current owner. The nodes in `without` are excluded. If `room` is False, capacity is ignored, which
+    shows the best node for a preemption.
     """
     able, against, applied, order = _ordered(world, group, mode, owner, without, runs=None, room=room)
     candidates = tuple(Candidate(able[at], _why(applied, able, order, rank)) for rank, at in enumerate(order))

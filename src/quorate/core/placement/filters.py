@@ -1,16 +1,16 @@
-"""Find the nodes that cannot own a group because of possible owners, classes or capacity (behaviours 03 §8.2).
+"""Filter out the nodes that cannot own a group because of a hard constraint (behaviours 03 §8.2).
 
-The rules are checked in this order:
+The constraints are checked in this order:
 
 - whether the node takes groups at all (`state.node_obstacle`)
 - whether the node is a possible owner of all resources of the group, and has their systemd units and replicas
 - whether the node has the labels that the group needs
 - whether the node has a replica from which the clients of the group can read
-- whether the copies that the group needs work on the node
-- the groups from which the group must keep away, and the groups with which it must share a node
+- whether the clone instances that the group needs work on the node
+- enforced anti-affinity and affinity
 - capacity
 
-The first rule that removes a node is shown as the reason against the node.
+The first violated constraint is shown as the reason against the node.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ from quorate.model.resources.copies import copy_node
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wants_online
 
 BY_COPIES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
-"""Reasons against a node on which a copy that the group needs does not work."""
+"""Reasons against a node on which a clone instance that the group needs does not work."""
 BY_OTHERS: Final = BY_COPIES | {"lacks_capacity", "anti_affinity", "companions_elsewhere"}
-"""Reasons against a node that end when other groups move, although neither the group nor the node has changed."""
+"""Reasons against a node that clear when other groups move, without any change of the group or the node."""
 BY_RULE: Final = BY_OTHERS | {
     "not_possible_owner",
     "label_missing",
@@ -65,13 +65,13 @@ def not_an_owner(placement_state: PlacementState, group: GroupSpec, node: int) -
 
 
 def enforced_apart(placement_state: PlacementState, group: GroupSpec) -> bool:
-    """Return True if the group stays offline rather than share a place with a group from which it must keep away."""
+    """Return True if the group's anti-affinity is a hard constraint: it stays offline rather than violate it."""
     everywhere = placement_state.view.cluster_spec.cluster_enforced_anti_affinity
     return bool(group.anti_affinity_class_names) and (group.anti_affinity_enforced or everywhere)
 
 
 def apart_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason against the node if its place has a group from which `group` is kept apart; otherwise None."""
+    """Return a reason against the node if a group with a common anti-affinity class is at its location, or None."""
     names, level = group.anti_affinity_class_names, group.separation_level
     if not names or not placement_state.hosted(group, node, level, APART, names):
         return None
@@ -80,7 +80,7 @@ def apart_conflict(placement_state: PlacementState, group: GroupSpec, node: int)
 
 
 def strict_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason against the node if a group of the same class forbids all others of the class in its place."""
+    """Return a reason against the node if another group at its location enforces a common anti-affinity class."""
     names = group.anti_affinity_class_names
     for level, kind in STRICT.items():
         if placement_state.hosted(group, node, level, kind, names):
@@ -90,7 +90,7 @@ def strict_conflict(placement_state: PlacementState, group: GroupSpec, node: int
 
 
 def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> list[str]:
-    """Return the groups that must not run in the same place as `group`, because of its settings or of theirs."""
+    """Return the groups with which `group` must not be colocated, because of its settings or of theirs."""
     own = enforced_apart(placement_state, group)
     found = {
         other
@@ -102,7 +102,7 @@ def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> li
 
 
 def companions(placement_state: PlacementState, group: GroupSpec) -> frozenset[int]:
-    """Return the nodes with groups that should run together with `group`.
+    """Return the nodes that host groups with an affinity class of `group`.
 
     Nodes that all groups are leaving are left out.
     """
@@ -123,8 +123,7 @@ def companions(placement_state: PlacementState, group: GroupSpec) -> frozenset[i
 def _is_emptied(placement_state: PlacementState, node: int) -> bool:
     """Return True if all groups are moving away from `node`.
 
-    Groups that belong together are not attracted by a node that is being emptied, so that one of them can move away
-    first.
+    Affinity does not attract groups to such a node, so that one of them can move away first.
     """
     found = placement_state.barred.get(node)
     return found is not None and found.code in EMPTYING_REASONS
@@ -154,7 +153,7 @@ def missing_capacity(placement_state: PlacementState, group: GroupSpec, node: in
 
 
 class Demands(LocalValue):
-    """Holds what one group requires from its node, calculated once for all nodes."""
+    """What one group requires of its node, calculated once for all nodes."""
 
     allowed: frozenset[int] | None
     labels: tuple[str, ...]
@@ -163,17 +162,17 @@ class Demands(LocalValue):
     types: tuple[str, ...]
     """The resource types that the node must have, if any node lacks one of them."""
     apart: bool
-    """True if the group must not run in the same place as groups from which it is kept apart."""
+    """True if the group's anti-affinity is enforced."""
     keeps_out: bool
-    """True if the group has a class in which another group may forbid all others in the same place."""
+    """True if the group has an anti-affinity class, which another group may enforce."""
     replicated: bool
     """True if the node must have a replica."""
     reads: bool
     """True if clients of the group read from the replicas of another group."""
     wanted: frozenset[int]
-    """Nodes with the groups with which this group must run together; empty if it need not run with others."""
+    """Nodes with the groups with which this group must be colocated; empty if there are none."""
     serving: frozenset[int] | None
-    """The nodes with the copies that the group needs; None if it needs none."""
+    """The nodes with the clone instances that the group needs; None if it needs none."""
     room: bool
     """True if the node must have enough capacity for the group."""
 
@@ -195,11 +194,10 @@ class Demands(LocalValue):
 
 
 def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | None, room: bool) -> Demands:
-    """Return what the group requires from its node.
+    """Return what the group requires of its node.
 
-    `runs` says whether the group will run on the node; if it is None, the group's intent decides. A group that does not
-    run needs an owner, but no capacity and no distance from other groups. If `room` is False, every node counts as
-    large enough.
+    `runs` says whether the group will run on the node; if None, the group's intent decides. A group that does not run
+    needs an owner, but capacity and affinity rules do not apply. If `room` is False, capacity is ignored.
     """
     runs = wants_online(placement_state.view.intent(group.id)) if runs is None else runs
     members = placement_state.view.resources_of.get(group.id, {})
@@ -220,7 +218,7 @@ def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | N
 
 
 def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, asked: Demands) -> Reason | None:
-    """Return the first rule by which a node that takes groups cannot own this group; None if it can own the group."""
+    """Return the first constraint by which an available node cannot own this group; None if it can."""
     if asked.allowed is not None and node not in asked.allowed:
         return not_an_owner(placement_state, group, node) or Reason(code="copy_stays", node=node)
     if asked.labels and (found := missing_label(placement_state.view, asked.labels, node)) is not None:

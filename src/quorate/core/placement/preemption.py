@@ -1,11 +1,11 @@
-"""Choose the groups that make room for a group of higher priority (behaviours 03 §11).
+"""Choose the groups to preempt for a group of higher priority (behaviours 03 §11).
 
-Other groups make room only if a node has too little capacity. The best node is chosen as if every node had enough
-capacity. On this node, groups of lower priority go on hold, the lowest first, until the group fits. Groups that are on
-hold there already, or are leaving, count as gone.
+Groups are preempted only if a node has too little capacity. The best node is chosen as if capacity were unlimited. On
+this node, groups of lower priority go on hold, the lowest first, until the group fits. Groups that are already on hold
+there, or are leaving, count as gone.
 
-Groups with which the new group must run together do not make room for it, and one of them must stay on the node. If all
-of them left, the new group could not run there, and other groups would have to make room again.
+Groups with which the new group must be colocated are not preempted, and one of them must stay on the node. If all of
+them left, the new group could not run there, and groups would have to be preempted again elsewhere.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ from quorate.model.resources.workload import GroupSpec
 
 
 class Room(LocalValue):
-    """Names the node on which a group will have room, and the groups that must still go on hold to make room."""
+    """The node on which a group will fit, and the groups that must still be preempted there."""
 
     node: int
     preempted_groups: tuple[str, ...]
 
 
 def room_for(placement_state: PlacementState, group: GroupSpec) -> Room | None:
-    """Return the node on which other groups can make room for `group`; None if they cannot.
+    """Return the node on which groups can be preempted for `group`; None if there is none.
 
-    If groups are already making room on a node, no other group has to go on hold.
+    If a preemption is already in progress on a node, no further group goes on hold.
     """
     if not may_preempt(placement_state, group):
         return None
@@ -42,7 +42,7 @@ def room_for(placement_state: PlacementState, group: GroupSpec) -> Room | None:
 
 
 def may_preempt(placement_state: PlacementState, group: GroupSpec) -> bool:
-    """Return True if the priority of `group` is high enough for other groups to make room for it."""
+    """Return True if the priority of `group` is high enough to preempt other groups."""
     return bool(group.demand) and group.priority >= max(placement_state.view.cluster_spec.minimum_preemptor_priority, 1)
 
 
@@ -67,7 +67,7 @@ def groups_to_preempt(placement_state: PlacementState, group: GroupSpec, node: i
         elif known.record.phase == "run" and spec.priority < min(group.priority, never):
             lower.append((spec.priority, other))
     if needed and not mates and node in companions(placement_state, group):
-        return None  # the groups with which this group must run together are about to leave the node
+        return None  # the groups with which this group must be colocated are about to leave the node
     for other in placement_state.occupancy.leaving(node):
         demand = view.groups[other].record.demand if other != group.id else {}
         missing = {name: amount - demand.get(name, 0) for name, amount in missing.items()}

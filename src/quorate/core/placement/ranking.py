@@ -1,9 +1,9 @@
-"""Sort the nodes that may own a group: the first rule by which two nodes differ decides which is better.
+"""Rank the nodes that may own a group: the first rule by which two nodes differ decides which is better.
 
-Every rule that applies to the group gives each node a number; a lower number is better. The order of the rules is: no
-stalled replica, checks, kept apart, kept together, away from the primary, preferred owners, site, last owner, spread,
-fault domains, capacity or number of groups, number of the node. Because the number of the node decides at last, the
-same input always gives the same result.
+Every rule that applies to the group gives each node a score; lower is better. The order of the rules is: no stalled
+replica, checks, anti-affinity, affinity, away from the primary, preferred owners, site, last owner, spread, fault
+domains, capacity or number of groups, node number. The node number is the final tiebreaker, so the result is
+deterministic.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from quorate.model.resources.workload import GroupSpec, Reason
 
 Mode = Literal["place", "failover", "move", "failback"]
 _ReasonMaker = Callable[[int, int], Reason]
-"""A function that makes a reason from a node and the number that a rule gives the node."""
+"""A function that builds a reason from a node and its score under a rule."""
 
 
 class Rule(LocalValue):
-    """Compares the nodes for one group by a number for each node, and can give the reason for each number.
+    """One ranking rule: a score for each node, and a function that gives the reason for a score.
 
     `numbers` has the same order as the nodes.
     """
@@ -37,9 +37,9 @@ class Rule(LocalValue):
 
 
 def preferred_order(group: GroupSpec, mode: Mode, owner: int) -> tuple[int, ...]:
-    """Return the preferred owners, the best first.
+    """Return the preferred owners, best first.
 
-    In a failover the list begins with the preferred owner after the present owner (behaviours 03 §8.2).
+    In a failover, the list is rotated to begin after the current owner (behaviours 03 §8.2).
     """
     preferred = group.preferred_owners
     if mode == "failover" and owner in preferred:
@@ -112,7 +112,7 @@ def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int
 
 
 def share_after(placement_state: PlacementState, group: GroupSpec, node: int) -> int:
-    """Return how full the node would be with the group, in thousandths of its scarcest kind of capacity."""
+    """Return the node's utilization with the group, in thousandths of its scarcest kind of capacity."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.share(group.id)
     counted = own is not None and own.node == node
@@ -164,7 +164,7 @@ def _reads(group: GroupSpec, node: int, number: int) -> Reason:
 
 
 def _preferred(group: GroupSpec, node: int, number: int) -> Reason:
-    del number  # in a failover, this number is not the position in the list of preferred owners that people know
+    del number  # in a failover, this score is not the position in the configured list of preferred owners
     if node not in group.preferred_owners:
         return Reason(code="no_preferred_owner", node=node)
     return Reason(code="preferred_owner", node=node, detail=str(group.preferred_owners.index(node) + 1))

@@ -1,4 +1,4 @@
-"""Decide where a group can run whose clients read from the replicas of another group (property `reads_from`)."""
+"""Place a group whose clients read from the replicas of another group (property `reads_from`)."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from quorate.model.resources.workload import GroupSpec, Reason
 
 
 def reads_replicas(view: ClusterView, group: GroupSpec) -> bool:
-    """Return True if the place of a group depends on the replicas of another one.
+    """Return True if the placement of a group depends on the replicas of another one.
 
     A group with replicas of its own does not follow those of others. Otherwise it could read from itself, and would
-    move without end.
+    move forever.
     """
     own = view.resources_of.get(group.id, {}).values()
     return bool(group.reads_from) and not any(spec.is_replicated for spec in own)
@@ -25,7 +25,7 @@ def reader_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | 
     for spec in view.resources_of.get(source.id, {}).values() if source is not None else ():
         known, fact = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
         if known is None or fact is None or node in known.record.incomplete or not has_replica(view, spec, node):
-            continue  # the last report of a replica that was ended stays in the database
+            continue  # the last status of a removed replica stays in the store
         if fact.record.complete and fact.record.data == known.record.data:
             return None
     return Reason(code="no_replica_to_read", node=node, subject=group.reads_from)

@@ -15,7 +15,7 @@ def possible_nodes(view: ClusterView, spec: ResourceSpec) -> list[int]:
 
 
 def policy_of(view: ClusterView, spec: ResourceSpec) -> Policy:
-    """Return the durability that the properties of a resource choose."""
+    """Return the durability policy that the properties of a resource define."""
 
     def numbers(names: tuple[str, ...]) -> frozenset[int]:
         folded = {name.casefold() for name in names}
@@ -35,7 +35,7 @@ def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     """Return the nodes that should have a replica: the owner of the group, and as many others as `standbys` says.
 
     The preferred owners of the group come first, then the nodes with the lowest numbers. Whether a node is up does not
-    matter, because each new replica needs a copy of all data.
+    matter, because each new replica needs a full resync.
     """
     owners = possible_nodes(view, spec)
     group, assignment = view.groups.get(spec.group), view.assignments.get(spec.group)
@@ -58,7 +58,7 @@ def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
 
 
 def report_of_primary(view: ClusterView, spec: ResourceSpec) -> ReplicaFact | None:
-    """Return the last report of the newest primary, also if its node is down."""
+    """Return the last status of the most recent primary, even if its node is down."""
     known = view.replication.get(spec.id)
     latest = known.record.durability[-1:] if known is not None else ()
     fact = view.replicas.get(spec.id, {}).get(latest[0].primary) if latest else None
@@ -66,13 +66,13 @@ def report_of_primary(view: ClusterView, spec: ResourceSpec) -> ReplicaFact | No
 
 
 def lag_of(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
-    """Return how far the replica of a node is behind, as the primary has last reported. None if that is not known."""
+    """Return the replication lag of a node's replica, as the primary last reported it; None if unknown."""
     primary = report_of_primary(view, spec)
     return primary.details.lags.get(view.nodes[node].record.name) if primary and node in view.nodes else None
 
 
 def is_far_behind(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if the replica of a node is stalled or has a large lag, so that a choice would wait for it."""
+    """Return True if a node's replica is stalled or has a large lag, so that choosing a primary would wait for it."""
     fact, lag = view.replicas.get(spec.id, {}).get(node), lag_of(view, spec, node)
     return (fact is not None and bool(fact.record.details.stall)) or (lag is not None and lag.is_large)
 
@@ -86,7 +86,7 @@ def is_stalled(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
 
 
 def replicas_at_work(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
-    """Return the nodes that are up with a whole copy, unless it is stalled, or about to restart or be rebuilt."""
+    """Return the nodes that are up with a complete replica that is not stalled, or about to restart or be rebuilt."""
     known, assignment = view.replication.get(spec.id), view.assignments.get(spec.group)
     if known is None or assignment is None:
         return frozenset()
@@ -125,7 +125,7 @@ def _obstacle(view: ClusterView, spec: ResourceSpec, now: Assignment, node: int)
     """Return why a node cannot take over from the owner, without the names of the node and the resource."""
     known, fact = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
     is_barred = node in policy_of(view, spec).never_primary
-    if known is None:  # data that exist must be copied from their node first
+    if known is None:  # existing data must first be copied from their node
         return Reason(code="never_primary") if is_barred and not (fact and fact.record.has_data) else None
     if is_barred and not (now.phase == "choose" and known.record.relies_on(node)):
         return Reason(code="never_primary")

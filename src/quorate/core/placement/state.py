@@ -18,7 +18,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel
 
 EMPTYING_REASONS: Final = frozenset({"node_down", "node_stopping", "node_draining", "node_evicted_soon"})
-"""Reasons why a node takes no groups that also make all its groups move away."""
+"""The reasons for barring a node that also move all its groups away."""
 _NOWHERE = NodeSpec(node=0, name="")
 
 
@@ -28,7 +28,7 @@ class PlacementState:
     def __init__(self, view: ClusterView, wall_s: float = 0.0) -> None:
         """Create the state from a view of the cluster.
 
-        `wall_s` shows which maintenances are over; if it is 0.0, every recorded maintenance is valid.
+        `wall_s` decides which maintenances have expired. If it is 0.0, every recorded maintenance counts.
         """
         self.view = view
         self.wall_s = wall_s
@@ -45,7 +45,7 @@ class PlacementState:
         self.able = tuple(able)
 
     def spec(self, node: int) -> NodeSpec:
-        """Return the specification of a node."""
+        """Return the spec of a node."""
         known = self.view.nodes.get(node)
         return known.record if known is not None else _NOWHERE
 
@@ -60,7 +60,7 @@ class PlacementState:
         return len(set(self.sites.values())) > 1
 
     def place_of(self, node: int, level: SeparationLevel) -> tuple[object, ...]:
-        """Return the place of a node at a separation level: the node itself, its fault domain, or its site."""
+        """Return the location of a node at a separation level: the node itself, its fault domain, or its site."""
         match level:
             case "node":
                 return (node,)
@@ -88,7 +88,7 @@ class PlacementState:
     def nearby(
         self, group: GroupSpec, kind: str, names: tuple[str, ...], places: Mapping[int, object]
     ) -> Counter[object]:
-        """Return how many other groups with one of the classes in `names` count in each place."""
+        """Return how many other groups with one of the classes in `names` count at each location."""
         own, found = self.occupancy.share(group.id), Counter[object]()
         for name in names:
             entry = (kind, name.casefold())
@@ -98,7 +98,7 @@ class PlacementState:
         return found
 
     def hosted(self, group: GroupSpec, node: int, level: SeparationLevel, kind: str, names: tuple[str, ...]) -> int:
-        """Return how many other groups with one of the classes in `names` count in the place of `node`."""
+        """Return how many other groups with one of the classes in `names` count at the location of `node`."""
         own = self.occupancy.share(group.id)
         count = 0
         for other, load in self._in_place_of(node, level):
@@ -108,7 +108,7 @@ class PlacementState:
         return count
 
     def _in_place_of(self, node: int, level: SeparationLevel) -> Iterable[tuple[int, Load]]:
-        """Return the nodes in the same place as `node`, with what they host."""
+        """Return the nodes at the same location as `node`, with their loads."""
         if level == "node":
             return ((node, self.occupancy.load(node)),)
         place = self.place_of(node, level)
@@ -122,7 +122,7 @@ class PlacementState:
 
     @cached_property
     def groups_by_class(self) -> dict[str, list[str]]:
-        """For each class, in lower case: the groups that are kept apart because they have this class."""
+        """For each anti-affinity class, in lowercase: the groups that have it."""
         found: dict[str, list[str]] = {}
         for group, known in self.view.groups.items():
             for name in known.record.anti_affinity_class_names:
@@ -136,7 +136,7 @@ class PlacementState:
 
     @cached_property
     def returning(self) -> set[int]:
-        """Nodes to which a group is returning. Only one group at a time returns to a node (behaviours 03 §9)."""
+        """Nodes to which a group is failing back. Only one failback at a time goes to a node (behaviours 03 §9)."""
         known = self.view.assignments.values()
         return {e.record.to for e in known if e.record.is_moving and e.record.cause == "failback"}
 
@@ -146,7 +146,7 @@ class PlacementState:
         return Counter(entry.record.owner for entry in self.view.assignments.values())
 
     def decided(self, group: GroupSpec, made: Assignment) -> None:
-        """Count the group, or its copy, as it will be after the assignment `made` is carried out."""
+        """Count the group, or its instance, as it will be after the assignment `made` has taken effect."""
         view = self.view
         if "owned" in self.__dict__:
             former = view.assignments.get(made.group)
@@ -160,7 +160,7 @@ class PlacementState:
                 self.returning.add(made.to)
 
     def reserve_room(self, group: GroupSpec, node: int) -> None:
-        """Count the group on `node`, because other groups make room for it there."""
+        """Reserve capacity for the group on `node`, where other groups are preempted for it."""
         self.occupancy.put(group.id, share_on(group, node))
 
 

@@ -1,1 +1,1 @@
-"""Decide which nodes vote in the cluster database, and which members of the database may run."""
+"""Decide which nodes vote in the cluster database, and which etcd members may run."""

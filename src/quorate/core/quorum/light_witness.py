@@ -1,21 +1,21 @@
-"""Decide which of two voters may go on alone with a light witness, and when (design §3).
+"""Decide which of two voters may continue alone with a light witness, and when (design §3).
 
-The record on the witness says *both*, or it names one node. While the record says *both*, every change needs both
-copies of the database. So each node has all changes, and the node that replaces the record first may go on alone. If
-the record names one node, that node may have changes that the other node lacks. So the other node must never go on
-alone, and only the named node writes the record.
+The record on the witness says *both*, or it names one node. While it says *both*, every commit needs both etcd members.
+So each node has all changes, and the node that replaces the record first may continue alone. If the record names one
+node, that node may have changes that the other lacks. So the other node must never continue alone, and only the named
+node writes the record.
 
-The node that may go on alone (the winner) keeps its database member running. A *temporary member* without
-data takes the place of the other node's member, until the winner is elected and has removed the other member. With two
-voters, every majority contains the winner itself, so the temporary member cannot cause a second decision.
+The node that may continue alone (the winner) keeps its etcd member running. An empty *temporary member* takes the place
+of the other node's member, until the winner is elected and has removed that member. With two voters, every majority
+contains the winner itself, so the temporary member cannot cause a split brain.
 
-Before the winner starts the temporary member, the witness must have *answered* that it replaced the record. The answer
-shows that all earlier writes of the winner are void. Without the answer, an earlier *both* of the winner could be
-executed late and let the other node go on without the winner's changes.
+Before the winner starts the temporary member, the witness must have *confirmed* that it replaced the record. The
+confirmation shows that no earlier write of the winner can still succeed. Without it, an earlier *both* could be applied
+late, and let the other node continue without the winner's changes.
 
-The record says *both* again only under two conditions. The other node must have reported that it applied its own vote.
-The database must also have answered a change that was made after the named node knew of both votes, because this change
-needed both copies.
+The record returns to *both* only under two conditions. The other node must have reported that it applied its own vote.
+And the store must have committed a change after the named node knew of both votes, because that commit needed both
+members.
 """
 
 from __future__ import annotations
@@ -30,37 +30,35 @@ RECORD_OLDER: Final = "the record of the light witness is older than the one tha
 
 
 class WitnessInputs(LocalValue):
-    """Holds what one node knows at one moment about itself, the other voter and the record of the light witness."""
+    """What one node knows at one moment about itself, the other voter and the record of the light witness."""
 
     node: int
     record: LightRecord | None
     """The record of the light witness as this node last read it; None if there is no record."""
     seen: int
-    """The highest generation of the record that this node has ever seen. An older record comes from an old copy."""
+    """The highest generation of the record that this node has ever seen. A lower one means that it was rolled back."""
     reached: bool
-    """True if the light witness answered this node's last request."""
+    """True if the light witness responded to this node's last request."""
     leads: bool
-    """True if the database answers, because this node's member has a leader."""
+    """True if the store responds, because this node's etcd member has a leader."""
     silent_s: float
-    """For how many seconds the other node has not been heard and the database has not answered."""
+    """For how many seconds the other node has not been heard and the store has not responded."""
     head_start: bool
     """True if this node owns groups, or if the other node is known to own none."""
     voters: Literal["alone", "both", "other"]
-    """Which nodes vote, according to the data of this node's database member.
-
-    `alone` means only this node, `both` means this node and the other node, and `other` means anything else.
-    """
+    """Which nodes vote, according to this node's etcd member: `alone` (only this node), `both`, or `other` (anything
+    else)."""
     applied: bool = False
-    """True if the other node reports, in its present incarnation, that it has applied its own vote."""
+    """True if the other node reports, in its current incarnation, that it has applied its own vote."""
     confirmed: bool = False
-    """True if the database has answered a change since this node knew of both votes, and no vote is being changed."""
+    """True if the store has committed a change since this node knew of both votes, and no vote is being changed."""
     wanted: int = BOTH
     """What the record should say: BOTH, the only node that keeps its vote, or CLOSED if the witness is not used any
     more."""
     coordinates: bool = False
     doubt: bool = False
-    """True if a write of this node to the record may still be executed, because neither it nor a later write was
-    answered."""
+    """True if this node's write to the record may still be applied, because neither it nor a later one was
+    confirmed."""
 
 
 class ReplaceRecord(LocalValue):
@@ -74,9 +72,9 @@ class GoOnAlone(LocalValue):
 
 
 class Blocked(LocalValue):
-    """Next step: none, because this node may neither write the record nor go on alone.
+    """Next step: none, because this node may neither write the record nor continue alone.
 
-    `why` tells people the reason.
+    `why` is the reason to show.
     """
 
     why: str
@@ -95,26 +93,26 @@ def may_remove_other_vote(now: WitnessInputs) -> bool:
 
 
 class WaitingTimes(LocalValue):
-    """Says how long one node must wait before it tries to go on alone, in seconds."""
+    """How long one node must wait before it tries to continue alone, in seconds."""
 
     suspicion_s: float
     behind_s: float
-    """How much longer a node without groups waits than a node with groups, before it tries to go on alone."""
+    """How much longer a node without groups waits than a node with groups."""
 
 
 def light_witness_step(
     now: WitnessInputs, waiting_times: WaitingTimes, won: LightRecord | None
 ) -> LightWitnessStep | None:
-    """Return what this node must do about the light witness now; None if it need not do anything.
+    """Return what this node must do about the light witness now; None if nothing.
 
-    `won` is the record with which this node may go on alone, after the witness has *answered* that the record was
-    written. `won` is None as soon as this node sends another write.
+    `won` is the record with which this node may continue alone, once the witness has *confirmed* that it was written.
+    `won` is None as soon as this node sends another write.
     """
     if not now.reached:
         return Blocked("the light witness does not answer") if not now.leads else None
     if now.record is None and now.seen:
-        # Nobody knows what the lost record said, or which node relies on it. Only a person may open a new record, after
-        # both nodes have stopped using the light witness.
+        # What the lost record said, and which node relies on it, is unknown. Only an operator may open a new record,
+        # after both nodes have stopped using the light witness.
         return Blocked(RECORD_LOST)
     if now.record is not None and now.record.generation < now.seen:
         return Blocked(RECORD_OLDER)
@@ -122,15 +120,15 @@ def light_witness_step(
 
 
 def _with_store(now: WitnessInputs) -> LightWitnessStep | None:
-    """Return what to do about the record while the database answers. The record must then name the nodes that vote."""
+    """Return what to do about the record while the store responds. The record must then name the nodes that vote."""
     record = now.record
     whole = now.voters == "both" and now.applied and now.confirmed
     if record is None or record.holder == CLOSED:
         opens = now.wanted != CLOSED and (now.voters == "alone" or (whole and now.coordinates))
         return ReplaceRecord(now.node) if opens else None
     if record.holder == now.wanted:
-        # The record is replaced before a vote is removed. If an earlier *both* of this node is executed late, it must
-        # find another record.
+        # Replace the record before a vote is removed, so that an earlier *both* of this node fails if it is applied
+        # late.
         return ReplaceRecord(now.node) if now.wanted == now.node and now.doubt and now.voters == "both" else None
     if record.holder == BOTH:
         return ReplaceRecord(now.wanted) if now.coordinates or now.wanted == now.node else None

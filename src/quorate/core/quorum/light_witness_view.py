@@ -1,4 +1,4 @@
-"""Find out from the replica which nodes should vote beside a light witness, and what its record should say."""
+"""Derive from the cache which nodes should vote with a light witness, and what its record should say."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from quorate.model.quorum.light_witness import BOTH, CLOSED
 
 
 def gives_up_vote(view: ClusterView, node: int) -> bool:
-    """Return True if `node` should have no vote beside a light witness.
+    """Return True if `node` should have no vote in a cluster with a light witness.
 
-    A node gives up its vote if it is evicted, stops, gets a new database member, or has no weight. If a node kept its
-    vote while it stops, a database with two voters would be blocked until the other node has the record.
+    A node gives up its vote if it is evicted, stops, gets a new etcd member, or has no weight. If a stopping node kept
+    its vote, a store with two voters would be blocked until the other node has won the record.
     """
     intent, known = view.node_intent(node), view.nodes.get(node)
     return known is None or intent.stopping or loses_member(view, node) or known.record.weight == 0
@@ -31,7 +31,10 @@ def wanted_holder(view: ClusterView, node: int, other: int) -> int:
 
 
 def has_head_start(view: ClusterView, node: int, other: int) -> bool:
-    """Return True if `node` owns groups, or if the `other` node owns none. Such a node may go on alone first."""
+    """Return True if `node` owns groups, or if the `other` node owns none.
+
+    Such a node tries to continue alone first.
+    """
     owners = {known.record.owner for known in view.assignments.values()}
     return node in owners or other not in owners
 
@@ -43,7 +46,7 @@ def all_stopped_using_witness(view: ClusterView) -> bool:
 
 
 def may_go_on_alone(view: ClusterView, node: int) -> bool:
-    """Return True if `node` reports that it reaches the light witness and that the record lets it go on alone."""
+    """Return True if `node` reports that it reaches the light witness, and that the record lets it continue alone."""
     fact = view.quorum_fact(node)
     known = view.nodes.get(node)
     allowed = fact is not None and fact.reached and fact.record_opened and fact.seen_holder in {BOTH, node}
@@ -72,7 +75,7 @@ def record_settled(view: ClusterView) -> bool:
 
 
 def light_witness_problem(view: ClusterView) -> str:
-    """Return what prevents a light witness from letting a remaining node go on alone; empty if nothing does."""
+    """Return what prevents a light witness from letting a surviving node continue alone; empty if nothing does."""
     named = BOTH
     for node in sorted(view.authority.voters & view.authority.up().keys()):
         fact = view.quorum_fact(node)
@@ -94,5 +97,5 @@ def is_evicted_and_down(view: ClusterView, node: int) -> bool:
 
 
 def loses_member(view: ClusterView, node: int) -> bool:
-    """Return True if the node's database member must be removed, because of an eviction or to make a new member."""
+    """Return True if the node's etcd member must be removed, because of an eviction or a rebuild."""
     return is_evicted_and_down(view, node) or bool(view.node_intent(node).rebuild)

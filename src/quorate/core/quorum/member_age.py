@@ -1,9 +1,9 @@
-"""Decide whether a node's member of the database may start with the disk that it finds (decision 0130).
+"""Decide whether a node's etcd member may start with the data on its disk, or they were rolled back (decision 0130).
 
-Every acknowledged change is on the disks of a majority of voters. If one of these disks is replaced by an older copy, a
-majority may lack the change. The member with the older copy could then vote for a leader without the change. So every
-node remembers how much the members of other nodes had written, and a node asks the others before its own member starts.
-Heartbeats carry the question and the answers, because the database may not run at that time.
+Every acknowledged change is on the disks of a majority of voters. If one of these disks is restored from an older
+image, a majority may lack the change, and could elect a leader without it. So every node remembers how long the Raft
+logs of the other members were, and queries the others before its own member starts. Heartbeats carry the query and the
+responses, because etcd may not be running at that time.
 """
 
 from __future__ import annotations
@@ -16,17 +16,16 @@ from quorate.model.base import LocalValue
 from quorate.model.quorum.member_log import MemberLog
 
 ANSWER_LIMIT_S: Final = 2.0
-"""How long a node waits for answers of the other voters before its member starts, in seconds.
+"""How long a node waits for responses from the other voters before its member starts, in seconds.
 
-A member that starts without answers does no harm, because it cannot win an election alone.
-"""
+A member that starts without responses does no harm, because it cannot win an election alone."""
 
 
 class OlderLog(LocalValue):
     """Decision: the member must not vote with the log on its disk, because nodes have seen more of this log."""
 
     seen_by: tuple[int, ...]
-    """The nodes that have seen more; empty if the database does not list the member on this disk any more."""
+    """The nodes that have seen more; empty if etcd no longer lists the member on this disk."""
     than_data: bool = False
     """True if the member's own data file shows that the log was longer."""
 
@@ -41,10 +40,10 @@ class StartLater(LocalValue):
 
 
 class LogAhead(LocalValue):
-    """Decision: the member must not start, because the database went on without changes that only this disk has.
+    """Decision: the member must not start, because the store continued without changes that only this disk has.
 
     A majority of voters works, but it needs a member whose disk is older than the log that this node has seen of it. If
-    this node's member started, it would damage its data, or end again and again. A person must check the nodes first.
+    this node's member started, it would corrupt its data, or crash repeatedly. An operator must check the nodes first.
     """
 
     of: tuple[int, ...]
@@ -72,9 +71,9 @@ def is_older(own: MemberLog | None, heard: Iterable[Heard]) -> OlderLog | None:
 def lacks_own_entries(own: MemberLog, remembered_log: MemberLog | None, node: int) -> OlderLog | None:
     """Return `OlderLog` if the member's disk lacks entries of which this node itself knows; otherwise None.
 
-    If its own node knows more, only the folder of the database member was set back, not the rest of the node's state.
-    Without this check, the cluster could go on from the older disk. The node would later compare the database with what
-    it had read before, and believe that its own disk has more.
+    In that case only the etcd data directory was rolled back, not the rest of the node's state. Without this check, the
+    cluster could continue from the older disk. The node would later compare the store with what it had read before, and
+    believe that its own disk has more.
     """
     return OlderLog((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
 
@@ -82,9 +81,8 @@ def lacks_own_entries(own: MemberLog, remembered_log: MemberLog | None, node: in
 def has_to_stop(own: MemberLog | None, heard: Collection[Heard], voters: int, *, led: bool) -> OlderLog | None:
     """Return which nodes have seen more of the running member's log, if the member must stop because of them.
 
-    `voters` is the number of all voters. If a working majority (`led`) needs this member, it is too late to stop the
-    member: the majority has already written more. To stop the member would end the database, and bring no lost change
-    back.
+    `voters` is the number of all voters. If a working majority (`led`) needs this member, it is too late: the majority
+    has already written more. Stopping the member would take the store down, and bring no lost change back.
     """
     older = is_older(own, heard)
     if older is None or not led:
@@ -101,7 +99,7 @@ def works_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
     """Return True if a majority of all voters seems to work while this node's member is stopped.
 
     One member with a leader is enough: its majority cannot need a stopped member. This can be wrong for a moment after
-    this node's member has ended, until the others notice it. With two voters it is always wrong.
+    this node's member has exited, until the others notice. With two voters it is always wrong.
     """
     return voters > 2 and any(one.log_led and not one.silent for one in heard)
 
@@ -113,13 +111,13 @@ def may_start(
     others: Collection[int],
     waited_s: float,
 ) -> StartDecision:
-    """Decide whether this node's database member may start now.
+    """Decide whether this node's etcd member may start now.
 
-    `own` is the log on this node's disk. `seen` holds the newest logs that this node has seen of the members of other
-    nodes. `others` are the other nodes that vote, and `waited_s` is the time since this node first asked them.
+    `own` is the log on this node's disk. `seen` holds the newest logs that this node has seen of the other members.
+    `others` are the other nodes that vote, and `waited_s` is the time since this node first queried them.
 
-    The answer of one node that is up is enough, because that node heard this node until its end. After a loss of power
-    of all nodes no node is up, so each node may be the only one that saw the newest log.
+    The response of one node that is up is enough, because that node heard this one until it stopped. After a power loss
+    of all nodes none is up, so each node may be the only one that saw the newest log.
     """
     answers = [one for one in heard if not one.silent]
     older = is_older(own, answers)

@@ -1,9 +1,9 @@
-"""Decide whether a node's member of the database works, and how fast its disk is (decision 0077).
+"""Decide whether a node's etcd member is healthy, and how fast its disk is (decision 0077).
 
-A member fails if it has answered nothing for `SILENT_S`, which is longer than a start takes. A disk counts as slow if
-the mean write time between two checks is too long twice in a row. So one slow moment does not count. The write times
-come from etcd's own counters. The data of the members are compared at the same revision, at which all copies of one log
-must be equal. If the copies differ, one of them is damaged.
+A member has failed if it has not responded for `SILENT_S`, which is longer than a start takes. A disk counts as slow if
+the mean fsync time, from etcd's own metrics, is too long between two checks twice in a row. So one slow moment does not
+count. The data of the members are compared at the same revision, at which they must be equal. If they differ, one
+member is corrupt.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from typing import Final
 
 SILENT_S: Final = 8.0
 SLOW_MS: Final = 100
-"""If a write takes longer than this until it is durable, every change is slow and elections become likely."""
+"""If an fsync takes longer than this, every change is slow and elections become likely."""
 STEP_MS: Final = 50
-"""The write time is rounded to a multiple of this value, because every new value is written as a new record."""
+"""The fsync time is rounded to a multiple of this value, because every new value causes a write to the store."""
 MIN_WRITES: Final = 5
-"""The smallest number of writes between two checks from which a mean write time is calculated."""
+"""The minimum number of writes between two checks from which a mean is calculated."""
 _DETAIL_LIMIT: Final = 240
 
 _CAUSE: Final = re.compile(
@@ -38,7 +38,7 @@ _NO_DAMAGE: Final = re.compile(
 
 
 class MemberHealth:
-    """Judges whether one database member works and how fast its disk is.
+    """Tracks whether one etcd member works and how fast its disk is.
 
     All times are seconds on one monotonic clock.
     """
@@ -51,20 +51,20 @@ class MemberHealth:
         """Mean write time of a slow disk in milliseconds; 0 if the disk is fast enough or its speed is not known."""
 
     def looked(self, now: float, *, answered: bool) -> None:
-        """Record that this node checked the member, and whether the member answered."""
+        """Record that this node checked the member, and whether it responded."""
         if answered or self._served_at is None:
             self._served_at = now
 
     def forget(self) -> None:
-        """Forget all results, because there is no member to check."""
+        """Discard all results, because there is no member to check."""
         self._served_at, self._writes, self._slow_windows, self.slow_ms = None, None, 0, 0
 
     def fails(self, now: float) -> bool:
-        """Return True if the member has not answered any check for `SILENT_S` seconds."""
+        """Return True if the member has not responded to any check for `SILENT_S` seconds."""
         return self._served_at is not None and now - self._served_at >= SILENT_S
 
     def measured(self, total_s: float, writes: int) -> None:
-        """Record how many durable writes the member has made since its start, and how long they took together."""
+        """Record the member's number of fsyncs since its start, and their total duration."""
         before = self._writes
         if before is not None and total_s >= before[0] and 0 <= writes - before[1] < MIN_WRITES:
             return  # too few writes for a mean; they count in the next measurement
@@ -104,14 +104,14 @@ def line_with_cause(lines: Iterable[str]) -> str:
 
 
 def damage_in(lines: Sequence[str]) -> str:
-    """Return the line with which etcd exited because of its files. Return "" if new files would not help."""
+    """Return the log line with which etcd exited because of corrupt files; empty if a rebuild would not help."""
     if any(map(_NO_DAMAGE.search, lines)):
         return ""
     return _words(next(filter(_DAMAGE.search, lines), ""))[:_DETAIL_LIMIT]
 
 
 def port_words(port: int, program: str) -> str:
-    """Return the message that another program uses a port that the database member needs."""
+    """Return the message that another program uses a port that the etcd member needs."""
     return f"another program uses TCP port {port}: {program}"
 
 
@@ -128,7 +128,7 @@ def _words(line: str) -> str:
 
 
 def durations(metrics: str) -> tuple[float, int] | None:
-    """Return the total time and the number of durable writes from etcd's metrics; None if they are missing."""
+    """Parse the total duration and the number of WAL fsyncs from etcd's metrics; None if they are missing."""
     found: dict[str, float] = {}
     for line in metrics.splitlines():
         name, _, value = line.partition(" ")

@@ -1,8 +1,7 @@
-"""Decide whether a node may rebuild its member of the database without a person (decisions 0130 and 0134).
+"""Decide whether a node may rebuild its etcd member without an operator (decisions 0130 and 0134).
 
-Two machines may claim to be one node, because one is a copy of the other. If one machine rebuilt the node's database
-member, it would take the member away from the other machine. So a person must decide as long as two machines may claim
-the node.
+Two machines may claim to be one node, because one is a clone of the other. If one of them rebuilt the node's etcd
+member, it would take the member away from the other. So an operator must decide as long as that is possible.
 """
 
 from __future__ import annotations
@@ -17,13 +16,13 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import MemberLog
 
 OTHER_MACHINE_S: Final = 60.0
-"""If the former machine of a node still runs, other nodes notice it within this time (seconds)."""
+"""If a node's previous machine still runs, other nodes notice it within this many seconds."""
 
 
 def objection_to_renewal(view: ClusterView, node: int, incarnation: str, wall_s: float) -> str:
-    """Return why the node must not rebuild its database member without a person; an empty string if it may.
+    """Return why the node must not rebuild its etcd member without an operator; an empty string if it may.
 
-    `incarnation` is the incarnation of the machine that asks, and `wall_s` is the time of its wall clock.
+    `incarnation` is the incarnation of the calling machine, and `wall_s` is its wall-clock time.
     """
     up, fact = view.authority.up(), view.adapters.get(node)
     if node not in up or up[node].record.incarnation != incarnation:
@@ -48,9 +47,9 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
 
 
 def can_refill(other: Heard, seen: MemberLog | None) -> bool:
-    """Return True if the only other voter can give an empty member all data. `seen` is its newest known log.
+    """Return True if the only other voter can send all data to an empty member. `seen` is its newest known log.
 
-    A member that still leads remembers the previous log of the empty member, and would make it exit.
+    A member that is still leader remembers the previous log of the empty member, and would make it exit.
     """
     is_complete = other.log is not None and not (seen is not None and other.log.is_older_than(seen))
     return is_complete and not (other.silent or other.refuses or other.log_led)

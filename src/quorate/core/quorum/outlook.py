@@ -1,4 +1,4 @@
-"""Describe the present quorum, how many more losses it survives, and what is wrong with the quorum storage."""
+"""Describe the current quorum, how many more losses it survives, and what is wrong with the quorum storage."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ WITNESS_HOST = "witness host"
 
 
 def voter_name(view: ClusterView, voter: int) -> str:
-    """Return the name of a voter that people see: the name of its node, "witness host" or "quorum resource"."""
+    """Return the display name of a voter: the name of its node, "witness host" or "quorum resource"."""
     if voter != QUORUM_VOTER:
         return node_name(view, voter)
     return WITNESS_HOST if view.quorum_spec.kind == "witness" else QUORUM_RESOURCE
@@ -30,7 +30,7 @@ def storage_objection(view: ClusterView) -> str:
     if view.quorum_spec.kind == "witness":
         return _witness_objection(view)
     if view.quorum_spec.kind in LIGHT_KINDS:
-        return ""  # a light witness has no database member that could get a vote
+        return ""  # a light witness has no etcd member that could get a vote
     holder = view.quorum_holder()
     for node in sorted(view.authority.up()):
         name, fact = node_title(view, node), view.quorum_fact(node)
@@ -111,9 +111,9 @@ def quorum_status(view: ClusterView) -> QuorumStatus:
 
 
 def further_losses_after(view: ClusterView, lost: frozenset[int]) -> int:
-    """Return how many more voters may be lost after the loss of `lost`; negative if the majority would be lost.
+    """Return how many more voters may be lost after the loss of `lost`; negative if quorum would be lost.
 
-    A light witness has no vote, but it lets one of two voters go on alone, as long as the witness itself is not lost.
+    A light witness has no vote, but lets one of two voters continue alone, as long as the witness itself is not lost.
     """
     left = voters_left_after(view, lost)
     further = further_losses(view.authority.voters, left)
@@ -140,16 +140,15 @@ def voters_left_after(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
 
 
 def renews_without_database(view: ClusterView, up: Collection[int]) -> bool:
-    """Return True if the nodes in `up` can renew their leases although the database accepts no changes (rule 4).
+    """Return True if the nodes in `up` can renew their leases although the store commits nothing (rule 4).
 
-    The nodes in `up` must be all nodes that are recorded as up, because the coordinator needs the acknowledgements of
-    all of them.
+    `up` must be all nodes that are recorded as up, because the coordinator needs the acknowledgements of all of them.
     """
     return len(up) > 1 and view.authority.shuts_store_out(up)
 
 
 def keeps_quorum_without(view: ClusterView, lost: Iterable[int]) -> bool:
-    """Return True if a majority would be left after the loss, or one voter that may go on alone (QU-15)."""
+    """Return True if a majority would be left after the loss, or one voter that may continue alone (QU-15)."""
     left = voters_left_after(view, lost)
     return has_majority(view.authority.voters, left) or (
         len(left) == 1 and len(view.authority.voters) == 2 and may_go_on_alone(view, next(iter(left)))

@@ -1,6 +1,6 @@
-"""Decide how a node without a cluster database can get one again (decision 0279).
+"""Decide how a node that has lost quorum can get a working cluster database again (decision 0279).
 
-Votes move while a node is off, so its own list of voters may be outdated. Heartbeats tell the rest.
+Votes move while a node is off, so its own list of voters may be stale. Heartbeats supply the rest.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quorate.model.quorum.member_log import MemberLog
 
 
 class Forcing(LocalValue):
-    """Says on which node an administrator should force quorum."""
+    """On which node an administrator should force quorum, and with which arguments."""
 
     node: int
     absent: frozenset[int]
@@ -44,10 +44,10 @@ def way_to_force(
     is_blocked: bool = False,
     has_data: bool = True,
 ) -> Forcing | None:
-    """Return how to go on with the newest data that are left; None if quorum should not be forced.
+    """Return how to force quorum with the newest data that are left; None if quorum should not be forced.
 
-    `log` is that of this node's member, and `is_blocked` is True if this member cannot start. `has_data` is
-    False if this node has no data directory with which quorum could be forced.
+    `log` is that of this node's etcd member, and `is_blocked` is True if this member cannot start. `has_data` is False
+    if this node has no data directory with which quorum could be forced.
     """
     present = {one.peer.node: one for one in heard if not one.silent}
     absent = frozenset(nodes) - {node, *present}

@@ -1,14 +1,14 @@
-"""Decide whether this node controls the quorum storage, and when the storage's member starts and ends (design §3).
+"""Decide whether this node controls the quorum storage, and when its etcd member starts and stops (design §3).
 
-`StorageControl` only decides what to do. The caller carries out one action at a time and reports the result.
+`StorageControl` only decides. The caller executes one action at a time and reports the result.
 
-A claim is a record on the storage, which its holder (the node that controls the storage) renews. A claim counts from
-the moment when its write was *sent*. If the holder has not renewed its claim for the lease time L, it ends the member.
-Another node may take over if the holder's lock has fallen. On a storage without locks, the other node must have seen
-the same claim unchanged for L + G on the slowest clock. G is the ending time.
+A claim is a lease record on the storage, which its holder (the node that controls the storage) renews. It counts from
+when its write was *sent*. If the holder has not renewed its claim for the lease time L, it stops the member. Another
+node may take over if the holder's lock was released. On a storage without locks, it must have seen the same claim
+unchanged for L + G on the slowest clock. G is the stop time.
 
-A node needs no lease to control the storage, because it may still be trying to form the cluster. But the holder gives
-up control if its lease has ended, or if it gets no lease within the arbitration time.
+A node needs no node lease to control the storage, because it may still be trying to form the cluster. But the holder
+gives up control if its node lease has expired, or if it gets none within the arbitration time.
 """
 
 from __future__ import annotations
@@ -36,8 +36,7 @@ HEARTBEATS_PER_READ: Final = 5
 intervals."""
 
 FAILED_STARTS: Final = 5
-"""If the storage's member ended this number of times after a short run, the node gives up control, so that another node
-can try."""
+"""After this many early exits of the storage's member, the node gives up control, so that another node can try."""
 
 
 class ReadClaim(LocalValue):
@@ -47,7 +46,7 @@ class ReadClaim(LocalValue):
 class TakeControl(LocalValue):
     """Action: claim the quorum storage.
 
-    `still` is the former claim, which did not change for long enough; None if no claim had to be watched.
+    `still` is the previous claim, which has stayed unchanged for long enough; None if no claim had to be observed.
     """
 
     still: Hashable | None
@@ -58,13 +57,13 @@ class Renew(LocalValue):
 
 
 class StartMember(LocalValue):
-    """Action: start the database member on the quorum storage."""
+    """Action: start the etcd member on the quorum storage."""
 
 
 class EndMember(LocalValue):
-    """Action: end the database member on the quorum storage.
+    """Action: stop the etcd member on the quorum storage.
 
-    `at_once` is True if every further write of the member is a danger.
+    `at_once` is True if any further write of the member is dangerous.
     """
 
     at_once: bool
@@ -72,7 +71,7 @@ class EndMember(LocalValue):
 
 
 class ReleaseControl(LocalValue):
-    """Action: give up control of the quorum storage, after the storage's member has ended."""
+    """Action: give up control of the quorum storage, after its etcd member has exited."""
 
     reason: str
 
@@ -87,15 +86,15 @@ class ClaimStatus(LocalValue):
     free: bool
     """True if no node controls the quorum storage, because its holder gave it up or no node ever claimed it."""
     locked: bool
-    """True if a living holder keeps other nodes away from the quorum storage with a lock."""
+    """True if a live holder has locked the quorum storage against other nodes."""
 
 
 def keep_control_s(timings: Timings) -> float:
-    """Return how long a node keeps control of the quorum storage after the end of its lease, in seconds.
+    """Return how long a node keeps control of the quorum storage after its lease has expired, in seconds.
 
-    The database may need the member on the storage to renew the lease. After the end of the lease, other nodes take
-    over the node's groups. If the member moved at the same time, the other nodes would have to wait for an election
-    (measured: 0.5 to 1 s more).
+    The store may need the member on the storage to renew the lease. After the lease has expired, other nodes take over
+    the node's groups. If the member moved at the same time, they would have to wait for an election (measured: 0.5 to 1
+    s more).
     """
     return timings.takeover_bound_s + timings.lease_s
 
@@ -109,9 +108,9 @@ class StorageControl:
         self.mode: ControlMode = "stay"
         self.holding = False
         self.runs = False
-        """True if this node runs the database member on the quorum storage."""
+        """True if this node runs the etcd member on the quorum storage."""
         self.can_run = True
-        """True if the member can be started, because its folder on the storage exists or may be created."""
+        """True if the member can be started, because its directory on the storage exists or may be created."""
         self._claim_status: ClaimStatus | None = None
         self._tried = False
         """True if this node has already tried to claim the storage since it last read the claim."""
@@ -129,7 +128,7 @@ class StorageControl:
     # ---------------------------------------------------------------- events
 
     def claim_read(self, claim_status: ClaimStatus | None, now: float) -> None:
-        """Record what was read from the quorum storage; None if the storage does not answer."""
+        """Record what was read from the quorum storage; None if the storage does not respond."""
         if claim_status is None or self._claim_status is None or claim_status.claim != self._claim_status.claim:
             self._still_since = now
         self._claim_status, self._tried = claim_status, False
@@ -153,11 +152,11 @@ class StorageControl:
         self._renewed_at = -1e9
 
     def started(self) -> None:
-        """Record that the database member on the quorum storage runs."""
+        """Record that the etcd member on the quorum storage is running."""
         self.runs = True
 
     def ended(self, now: float, *, after_s: float) -> None:
-        """Record that the storage's member has ended for any reason, after it ran for `after_s` seconds."""
+        """Record that the storage's member has exited for any reason, after it ran for `after_s` seconds."""
         self.runs = False
         steady = after_s > 10 * self.timings.lease_s
         self._failed_starts = 0 if steady else self._failed_starts + 1
@@ -183,7 +182,7 @@ class StorageControl:
 
     @property
     def expires_at(self) -> float:
-        """The time at which this node's control ends, unless it is renewed before."""
+        """When this node's claim expires, unless it is renewed before."""
         return self._renewed_at + self.timings.lease_s
 
     def _renew_at(self) -> float:

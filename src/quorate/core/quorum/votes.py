@@ -1,13 +1,12 @@
 """Decide which single step, if any, changes the votes of the cluster database next (design §3).
 
-The same state of the votes always gives the same step. Every step can be repeated after it was interrupted at any
-point.
+The decision is deterministic, and every step is idempotent, so it can be repeated after an interruption at any point.
 
 Before a vote changes, it is recorded as *pending*, until the record says how the change ended. Only one vote is pending
-at a time. While a vote is pending, every proof that depends on votes must hold with and without this vote.
+at a time. While it is, every proof that depends on votes must hold with and without this vote.
 
 The vote of a lost node is removed only if the cluster can then survive more further losses. Two lost voters of five are
-removed together. To remove one lost voter of three would gain nothing, and would keep the lost node from voting when it
+removed together. Removing one lost voter of three would gain nothing, and would keep the lost node from voting when it
 returns.
 """
 
@@ -20,11 +19,10 @@ from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumModel
 
 MAX_VOTERS: Final = 7
-"""The largest number of voters in the cluster database.
+"""The maximum number of voters in the cluster database.
 
 More voters would make every write slower, and the cluster would hardly survive more losses (design §3). Nodes beyond
-this number do everything except vote.
-"""
+this number do everything except vote."""
 
 LIGHT_VOTERS: Final = 2
 """The number of voters in a cluster with a light witness (decision 0035)."""
@@ -64,9 +62,9 @@ def removable_voters(voters: frozenset[int], up: frozenset[int]) -> frozenset[in
 
 
 class StoreMember(LocalValue):
-    """Describes a member as the database lists it.
+    """An entry of etcd's member list.
 
-    `voter` is the number of its node, `QUORUM_VOTER`, or -1 if nobody knows to which node the member belongs.
+    `voter` is the number of its node, `QUORUM_VOTER`, or -1 if the node is unknown.
     """
 
     id: int
@@ -87,10 +85,8 @@ class NodeVote(LocalValue):
     weight: int = 1
     up: bool = True
     returns: bool = False
-    """True if the node gives up its vote only until it has a new database member.
-
-    Until the node votes again, no other node gets its place among the voters.
-    """
+    """True if the node gives up its vote only until it has a new etcd member. No other node gets its place
+    meanwhile."""
 
 
 class VoteState(LocalValue):
@@ -105,11 +101,11 @@ class VoteState(LocalValue):
     storage: bool = False
     """True if a quorum storage is configured."""
     placed: bool = False
-    """True if the quorum resource's member can run, because a node controls the storage or a witness host answers."""
+    """True if the quorum resource's member can run, because a node controls the storage or a witness host responds."""
     runs: bool = False
     """True if the quorum resource's member runs."""
     lacks_data: bool = False
-    """True if the folder of the quorum resource's member is missing on the quorum storage."""
+    """True if the data directory of the quorum resource's member is missing on the quorum storage."""
     is_empty: bool = False
     """True if no node controls the quorum storage, and a node finds it without the claim of this cluster."""
     objection: str = ""
@@ -128,14 +124,14 @@ class VoteState(LocalValue):
 
 
 class AddQuorumMember(LocalValue):
-    """Step: add the quorum resource's member to the database, as a learner (a member without a vote)."""
+    """Step: add the quorum resource's member to etcd, as a learner (a member without a vote)."""
 
 
 class MoveQuorumMember(LocalValue):
     """Step: give the quorum resource's member the address of the node that controls the storage.
 
-    The member must have its vote. After a move, etcd lists a learner as a voter, although it never votes (etcd's
-    issue 21694). If the other votes were removed then, the database would be lost.
+    The member must have its vote. After a move, etcd lists a learner as a voter, although it never votes (etcd's issue
+    21694). If the other votes were removed then, the store would be lost.
     """
 
     id: int
@@ -148,7 +144,7 @@ class Promote(LocalValue):
 
 
 class Remove(LocalValue):
-    """Step: remove a member from the database for good."""
+    """Step: remove a member from etcd permanently."""
 
     id: int
     voter: int
@@ -172,7 +168,7 @@ class RecordNode(LocalValue):
 
 
 class ForgetForcedQuorum(LocalValue):
-    """Step: delete the record of *force quorum*, because a majority of the former voters votes again."""
+    """Step: delete the record of *force quorum*, because a majority of the previous voters votes again."""
 
 
 class VoteWait(LocalValue):
@@ -217,11 +213,11 @@ def _light_witness_voters(vote_state: VoteState) -> list[int]:
 
 
 def may_become_voter(node: int, vote_state: VoteState) -> bool:
-    """Return True if the database member of `node` may be added, or may get its vote, now.
+    """Return True if the etcd member of `node` may be added, or may get its vote, now.
 
-    Only an admitted node gets a vote. A machine whose heartbeats nobody hears would lose its vote at once, and get it
-    again. In a cluster with a light witness there are never three votes, not even for a moment, so another vote must be
-    removed first. With three votes, nobody could remove a vote while the light witness's record is open.
+    Only an admitted node gets a vote. A machine whose heartbeats do not arrive would lose and regain its vote in a
+    loop. With a light witness there are never three votes, not even for a moment, so another vote must be removed
+    first. With three votes, none could be removed while the light witness's record is open.
     """
     taken = len(_voters(vote_state) - {node}) >= LIGHT_VOTERS and vote_state.model == "light_witness"
     return vote_state.nodes[node].up and may_vote(node, vote_state) and not taken
@@ -244,7 +240,7 @@ def next_vote_step(vote_state: VoteState) -> VoteStep | None:
 
 
 def _force_step(vote_state: VoteState) -> VoteStep | None:
-    """Keep the record of *force quorum* until a majority of the former voters is back (behaviours 02 §8.9)."""
+    """Keep the record of *force quorum* until a majority of the previous voters is back (behaviours 02 §8.9)."""
     lost = vote_state.forced_without
     if lost is None or not (vote_state.forced_by_voter or lost - {QUORUM_VOTER} <= _up(vote_state)):
         return None
@@ -260,7 +256,7 @@ def _quorum_step(vote_state: VoteState) -> VoteStep | None:
     if vote_state.model == "node_majority":
         return _take_quorum_away(vote_state, mine)
     if vote_state.model == "light_witness":
-        return None  # a light witness has no member of the database
+        return None  # a light witness has no etcd member
     if mine is None:
         return _bring_quorum(vote_state)
     name = f"{mine.id:x}"
@@ -348,7 +344,7 @@ def _node_step(vote_state: VoteState) -> VoteStep | None:
 
 
 def _unwanted(vote_state: VoteState) -> frozenset[int]:
-    """Return the nodes whose members should be removed from the database."""
+    """Return the nodes whose members should be removed from etcd."""
     if vote_state.model == "disk_only" and not (vote_state.quorum_votes and vote_state.runs):
         return frozenset()  # the quorum resource must vote and run before the other votes are removed
     voters = _voters(vote_state)

@@ -1,12 +1,10 @@
-"""Decide whether a witness host runs or creates the member of a cluster, waits, or reports lost data (design §3).
+"""Decide whether a witness host runs or creates a cluster's etcd member, waits, or reports lost data (design §3).
 
-A list of database members can come from any node and may be old. So existing data on the witness host are always used,
-with one exception. The exception is a list that shows, at this host's address, a member that never ran and that this
-host has never seen. In this case the cluster has removed the former member, because two members cannot have the same
-address.
+An etcd member list can come from any node and may be stale. So existing data on the witness host are always used, with
+one exception: a list shows, at this host's address, a member that never ran and that this host has never seen. Then the
+cluster has removed the previous member, because two members cannot have the same address.
 
-A member that ran once and whose data are lost is never started without data. Without its data, it could vote a second
-time in the same election.
+A member that ran once and whose data are lost is never started empty, because it could vote twice in the same election.
 """
 
 from __future__ import annotations
@@ -17,7 +15,7 @@ from quorate.model.base import LocalValue
 
 
 class ListedMember(LocalValue):
-    """Describes a database member at this witness host's address, as a node lists it."""
+    """An etcd member at this witness host's address, as a node lists it."""
 
     id: int
     started: bool
@@ -72,5 +70,5 @@ def witness_decision(listed: Iterable[ListedMember], kept: int, made: frozenset[
 
 
 def forgotten_members(listed: Iterable[ListedMember], made: frozenset[int]) -> frozenset[int]:
-    """Return the members that ran at this host's address, but that its disk does not know: the disk is older."""
+    """Return the members that ran at this address but are unknown to this disk, because it was rolled back."""
     return frozenset(member.id for member in listed if member.started and member.id not in made)

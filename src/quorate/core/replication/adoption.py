@@ -1,7 +1,7 @@
-"""Go on with the data that a person has named, for example after a restore or a major upgrade (decision 0250).
+"""Adopt the data that an operator has chosen, for example after a restore or a major upgrade (decision 0250).
 
-Each such decision has a number, which becomes a part of the identity of the data. So every copy from before the
-decision has other data. It counts for nothing, also if its node was down and returns with newer changes.
+Each adoption has a number, which becomes part of the identity of the data. So every replica from before the adoption
+has other data and is ignored, even if its node was down and returns with newer changes.
 """
 
 from __future__ import annotations
@@ -16,19 +16,19 @@ GIVEN_UP_KEPT: Final = 8
 
 
 class Adopt(LocalValue, kw_only=True):
-    """Next step of the named replica: use the data that the decision in the record names."""
+    """Next step of the chosen replica: use the data that the adoption in the record names."""
 
     adoption: int
     number: int
 
 
 def identity(data: str, adoption: int) -> str:
-    """Return how the cluster names data that their type calls `data`, after the decision with this number."""
+    """Return the cluster's id for data that their resource type calls `data`, after the adoption with this number."""
     return f"{data}#{adoption}" if adoption else data
 
 
 def adoption_of(data: str) -> int:
-    """Return the number of the decision in an identity. It is 0 for the data with which a resource has begun."""
+    """Return the adoption number in a data id; 0 for the initial data of a resource."""
     _, mark, number = data.rpartition("#")
     return int(number) if mark and number.isdecimal() else 0
 
@@ -36,9 +36,9 @@ def adoption_of(data: str) -> int:
 def with_adoption(
     record: ReplicationRecord, wanted: Adoption, nodes: Iterable[int], facts: Iterable[ReplicaFact]
 ) -> ReplicationRecord:
-    """Return the record of the decision. No primary may run, and none may wake up later.
+    """Return the record that begins an adoption. No primary may be running, and none may resume later.
 
-    No replica has the data of this record, so none becomes primary before the named one has done its step.
+    No replica has the data of this record, so none becomes primary before the chosen one has done its step.
     """
     number = 1 + max(map(adoption_of, (record.data, *(fact.data for fact in facts))))
     former = record.data.removesuffix(identity("", adoption_of(record.data)))
@@ -55,10 +55,10 @@ def with_adoption(
 def adoption_step(
     record: ReplicationRecord, number: int, fact: ReplicaFact, reported: ReplicaFact | None, used_generation: int
 ) -> Adopt | ReplicationRecord | None:
-    """Return the next step of the named replica under the assignment `number`, or the record that ends the adoption.
+    """Return the chosen replica's next step under the assignment `number`, or the record that ends the adoption.
 
-    `fact` is the present state of the replica, and `reported` is what the database has of it. `used_generation` is the
-    highest one that the type has found elsewhere, for example in an archive.
+    `fact` is the current status of the replica, and `reported` is the one in the store. `used_generation` is the
+    highest generation that the type has found elsewhere, for example in an archive.
     """
     wanted, done = adoption_of(record.data), adoption_of(fact.data)
     if done < wanted:

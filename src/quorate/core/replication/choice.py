@@ -1,7 +1,7 @@
 """Choose the replica that becomes primary, so that no acknowledged change is lost.
 
 Whenever the owner of a group changes, the group first gets an assignment of the phase `choose`. Every replica that sees
-it accepts nothing more from the former primary, and then reports its position under the number of this assignment.
+it accepts nothing more from the previous primary, and then reports its position under the number of this assignment.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from quorate.model.resources.replication import DurabilityRecord, Position, Repl
 
 
 class MissingAnswers(LocalValue, kw_only=True):
-    """Why no replica may become primary yet: of `nodes`, at least `needed` more must answer, or `primary` alone."""
+    """Why no replica may become primary yet: at least `needed` more of `nodes` must report, or `primary` alone."""
 
     primary: int
     nodes: tuple[int, ...]
@@ -24,8 +24,8 @@ class MissingAnswers(LocalValue, kw_only=True):
 def answers(facts: Mapping[int, ReplicaFact], record: ReplicationRecord, number: int) -> dict[int, Position]:
     """Return the positions that count for the choice under assignment `number`, by node.
 
-    A report under an older number does not count, because the replica may have got more changes since. The same holds
-    for a replica with other data, or with a copy that is not complete.
+    A report under an older number does not count, because the replica may have received more changes since. Nor does
+    that of a replica with other data, or of an incomplete one.
     """
     return {
         node: fact.position
@@ -35,27 +35,27 @@ def answers(facts: Mapping[int, ReplicaFact], record: ReplicationRecord, number:
 
 
 def missing_answers(record: ReplicationRecord, positions: Mapping[int, Position]) -> tuple[MissingAnswers, ...]:
-    """Return which answers are still missing before a primary may be chosen.
+    """Return which reports are still missing before a primary may be chosen.
 
-    For each durability record, it is enough that its primary answers. Otherwise so many members must answer that at
-    least one of them has each acknowledged change.
+    For each durability record, a report from its primary is enough. Otherwise so many members must report that at least
+    one of them has each acknowledged change.
     """
     missing = []
     for one in record.durability:
         if one.primary in positions:
             continue
         silent = tuple(node for node in one.setting.members if node not in positions)
-        if len(silent) >= one.setting.copies:  # a change can be on silent members alone
+        if len(silent) >= one.setting.copies:  # a change may exist only on members that have not reported
             needed = len(silent) - max(one.setting.copies - 1, 0)
             missing.append(MissingAnswers(primary=one.primary, nodes=silent, needed=needed))
     return tuple(missing)
 
 
 def without_given_up(record: ReplicationRecord, positions: Mapping[int, Position]) -> dict[int, Position]:
-    """Return the answers without the replicas whose changes may have been given up. No answer must be missing.
+    """Return the positions without the replicas whose changes may have been discarded. No report may be missing.
 
-    After accepted losses, a replica that returns can have a higher generation than the data with which the group went
-    on. The replicas that the records name have every acknowledged change, so no higher generation is needed.
+    After accepted data loss, a replica that returns can have a higher generation than the data with which the group
+    continued. The replicas that the records name have every acknowledged change, so no higher generation is needed.
     """
     highest = max((position[:1] for node, position in positions.items() if record.relies_on(node)), default=None)
     return {node: position for node, position in positions.items() if highest is None or position[:1] <= highest}
@@ -64,16 +64,17 @@ def without_given_up(record: ReplicationRecord, positions: Mapping[int, Position
 def without_never_primary(
     record: ReplicationRecord, positions: Mapping[int, Position], policy: Policy
 ) -> dict[int, Position]:
-    """Return the answers without the replicas that must not become primary.
+    """Return the positions without the replicas that must not become primary.
 
-    Such a replica can be the newest one. But no change has waited for it, so the others have all acknowledged changes.
-    That is not so yet while a record still names it. Until then, it can become primary, so that nothing is lost.
+    Such a replica can be the most advanced one. But no commit has waited for it, so the others have all acknowledged
+    changes. That does not hold while a record still names it. Until then it can become primary, so that nothing is
+    lost.
     """
     return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
 
 
 def newest(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
-    """Return the node whose replica has the most changes. `preferred` decides between nodes with equally many."""
+    """Return the node with the most advanced replica. `preferred` breaks ties."""
     top = max(positions.values())
     equal = [node for node, position in positions.items() if position == top]
     return min(equal, key=lambda node: (preferred.index(node) if node in preferred else len(preferred), node))
@@ -89,16 +90,16 @@ def with_new_primary(
 ) -> ReplicationRecord:
     """Return the record that is written together with the assignment that makes `primary` the owner.
 
-    The first setting of the new primary has the other replicas that have answered. So a record covers every change
-    that it acknowledges, from the beginning.
+    The new primary's first setting has the other replicas that have reported. So a record covers every change that it
+    acknowledges, from the beginning.
 
-    With `after_loss`, answers were missing, and the loss of changes was accepted. The former records are replaced by
-    one that names only the new primary. Until the other replicas have caught up, they may lack changes that were not
-    lost, and another loss would need another decision.
+    With `after_loss`, reports were missing, and data loss was accepted. The previous records are replaced by one that
+    names only the new primary. Until the other replicas have caught up, they may lack changes that were not lost, and
+    another loss would need another decision.
     """
     latest = DurabilityRecord(primary=primary, setting=policy.setting(positions.keys() - {primary}))
     alone = DurabilityRecord(primary=primary)
     former = tuple(one for one in (alone,) if one != latest) if after_loss else record.durability
-    # Data that were taken over can have a higher generation than the record.
+    # Adopted data can have a higher generation than the record.
     generation = 1 + max((record.generation, *(position[0] for position in positions.values() if position)))
     return replace(record, durability=(*former, latest), generation=generation)

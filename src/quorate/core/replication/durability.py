@@ -1,8 +1,8 @@
-"""Keep the durability records of a primary correct while replicas begin and stop to follow it.
+"""Keep the durability records of a primary correct while standbys connect and disconnect.
 
-A new setting is recorded before it takes effect. A record is removed only when neither the setting in force nor the
-choice of a new primary needs it any more. So at every moment, some record in the database covers the setting in force,
-also if the primary dies between two steps.
+A *setting* says which standbys are synchronous, and how many of them must have each change. A new setting is recorded
+before it takes effect. A record is removed only when neither the active setting nor the choice of a new primary needs
+it. So at every moment some record in the store covers the active setting, even if the primary dies between two steps.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from quorate.model.resources.replication import DurabilityRecord, Position, Repl
 
 
 class InForce(LocalValue, kw_only=True):
-    """The setting by which the primary acknowledges changes now."""
+    """The synchronous replication setting with which the primary acknowledges changes now."""
 
     setting: Setting
     since: Position
@@ -22,41 +22,41 @@ class InForce(LocalValue, kw_only=True):
 
 
 class Ordered(LocalValue, kw_only=True):
-    """The primary was told to use this setting, and has not reported yet that it does.
+    """A setting that was sent to the primary, and that it has not confirmed yet.
 
-    Until then, both this setting and the one before can be in force. After a new connection to the primary, nobody
-    knows which setting it was told to use last. Then `setting` is None.
+    Until it does, either this setting or the previous one can be active. After a reconnect to the primary, the last
+    setting sent is unknown. Then `setting` is None.
     """
 
     setting: Setting | None = None
 
 
 class WriteRecord(LocalValue, kw_only=True):
-    """Next step: replace the record in the database, if neither it nor the assignment has changed."""
+    """Next step: replace the record in the store, if neither it nor the assignment has changed."""
 
     record: ReplicationRecord
 
 
 class UseSetting(LocalValue, kw_only=True):
-    """Next step: let the primary acknowledge changes by this setting."""
+    """Next step: apply this synchronous replication setting on the primary."""
 
     setting: Setting
 
 
 class Policy(LocalValue, kw_only=True):
-    """The durability that the administrator has chosen for a resource."""
+    """The durability policy that the administrator has configured for a resource."""
 
     synchronous: int = 1
-    """How many replicas must have each change, as long as so many follow."""
+    """How many standbys must have each change, as long as that many are connected."""
     required: int = 0
-    """With fewer replicas, the primary acknowledges nothing."""
+    """With fewer standbys than this, the primary acknowledges nothing."""
     asynchronous: frozenset[int] = frozenset()
-    """The nodes for which no change waits."""
+    """The nodes for which no commit waits."""
     never_primary: frozenset[int] = frozenset()
-    """No change waits for these nodes either. Otherwise one of them could be the only one that has it."""
+    """No commit waits for these nodes either. Otherwise one of them could be the only one that has a change."""
 
     def eligible(self, nodes: Iterable[int]) -> frozenset[int]:
-        """Return those of these nodes that can be members of a setting."""
+        """Return those of these nodes that can be synchronous standbys."""
         return frozenset(nodes) - self.asynchronous - self.never_primary
 
     def setting(self, nodes: Iterable[int]) -> Setting:
@@ -66,11 +66,11 @@ class Policy(LocalValue, kw_only=True):
 
 
 def record_for_start(record: ReplicationRecord, policy: Policy, available: Collection[int]) -> ReplicationRecord:
-    """Return the record that must be in the database before the chosen primary starts. Often it is `record` itself.
+    """Return the record that must be in the store before the chosen primary starts. Often it is `record` itself.
 
     `available` are the replicas that can be expected to follow. If they are too few, the primary starts without waiting
-    for them: they may need a copy from it first. Its clients can then read changes that only it has. So a record names
-    the primary alone, also if the primary acknowledges nothing.
+    for them, because they may first need a full resync from it. Its clients can then read changes that only it has. So
+    a record names the primary alone, even if the primary acknowledges nothing.
     """
     primary, setting = record.durability[-1].primary, record.durability[-1].setting
     members = [node for node in setting.members if node in available]
@@ -91,13 +91,14 @@ def next_step(
     policy: Policy,
     needing_copy: Collection[int],
 ) -> WriteRecord | UseSetting | None:
-    """Return what the primary must do next; None if everything is as it should be, or if it must report first.
+    """Return what the primary must do next; None if nothing, or if it must report first.
 
-    `followers` has the position of each complete replica that follows the primary. `ordered` is the last order that the
-    primary has not confirmed. As long as there is one, no record is removed.
+    `followers` has the position of each complete replica that follows the primary. `ordered` is the last setting that
+    the primary has not confirmed. As long as there is one, no record is removed.
 
-    If fewer replicas follow than the policy requires, changes wait. The absent members stay in the setting, so that
-    they can still take over. Only those in `needing_copy` leave the records, because they get no new copy before.
+    If fewer replicas follow than the policy requires, commits block. The absent members stay in the setting, so that
+    they can still take over. Only those in `needing_copy` leave the records, because they cannot be resynced before
+    that.
     """
     is_short = len(policy.eligible(followers)) < policy.required
     awaited = {node for node in record.durability[-1].setting.members if node not in needing_copy} if is_short else ()

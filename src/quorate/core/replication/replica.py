@@ -1,4 +1,4 @@
-"""Decide what each replica does while it is not the primary: follow it, accept nothing more, or get a new copy."""
+"""Decide what each replica does while it is not the primary: follow it, seal itself, or do a full resync."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class ReplicaState(LocalValue):
     """The replica accepts no change from a primary with a smaller assignment number."""
     data: str = ""
     adoption: int = 0
-    """The number of the decision to adopt data, with which this copy was made."""
+    """The number of the adoption from which this replica's data stem."""
     used_generation: int = 0
     """The highest generation that the type has found outside the cluster when it adopted data."""
     position: Position = ()
@@ -36,11 +36,11 @@ class ReplicaState(LocalValue):
     has_data: bool = False
     """True if the node has data that the cluster does not know yet."""
     fits: bool = True
-    """False if the primary that the replica follows cannot continue its data."""
+    """False if the replica has diverged from the primary that it follows."""
     in_force: InForce | None = None
     """The setting of the primary. None if no primary runs here."""
     order: int = 0
-    """The number of the last order to use another setting that the primary has confirmed."""
+    """The number of the last change of the setting that the primary has confirmed."""
     followers: Mapping[int, Position] = {}
     """The position of each replica that follows this primary, by node."""
     problem: str = ""
@@ -49,7 +49,7 @@ class ReplicaState(LocalValue):
     """True if the last start as primary has failed because its members did not follow, or if the next one would."""
     details: ReplicaDetails = NO_DETAILS
     request: str = ""
-    """The id of the last request of a person that the replica has carried out."""
+    """The id of the last user request that the replica has executed."""
 
 
 class Seal(LocalValue, kw_only=True):
@@ -59,34 +59,34 @@ class Seal(LocalValue, kw_only=True):
 
 
 class Follow(LocalValue, kw_only=True):
-    """Next step: receive the changes of the primary on this node."""
+    """Next step: replicate from the node `primary`."""
 
     primary: int
     number: int
     request: ReplicaRequest | None = None
-    """With a request, the replica first stops. To get a new copy, it then says that it does not fit."""
+    """With a request, the replica first stops. To get a full resync, it then reports that it has diverged."""
 
 
 class NoteIncomplete(LocalValue, kw_only=True):
-    """Next step: write this record, if the one in the database has not changed.
+    """Next step: write this record, if the one in the store has not changed.
 
-    When the database has *answered* that it was written, the copy on the disk counts as incomplete and can be replaced.
+    Once the store has *confirmed* the write, the data on the disk count as incomplete and can be replaced.
     """
 
     record: ReplicationRecord
 
 
 class NoteComplete(LocalValue, kw_only=True):
-    """Next step: write this record, if the one in the database has not changed.
+    """Next step: write this record, if the one in the store has not changed.
 
-    The primary may rely on the copy from then on.
+    From then on, the primary may rely on this replica.
     """
 
     record: ReplicationRecord
 
 
 class Rebuild(LocalValue, kw_only=True):
-    """Next step: get a new copy from the primary on this node."""
+    """Next step: rebuild the replica with a full resync from the node `primary`."""
 
     primary: int
     number: int
@@ -94,19 +94,19 @@ class Rebuild(LocalValue, kw_only=True):
 
 
 class Open(LocalValue, kw_only=True):
-    """First step on every node: find out what the replica has."""
+    """First step on every node: inspect the replica's data."""
 
 
 class Close(LocalValue, kw_only=True):
-    """Last step on a node that needs no replica any more: end it. Its data stay on the disk."""
+    """Last step on a node that no longer needs a replica: stop it. Its data stay on the disk."""
 
 
 class Create(LocalValue, kw_only=True):
-    """Next step of the first owner: create data from nothing, unless the replica has data already."""
+    """Next step of the first owner: initialize empty data, unless the replica already has data."""
 
 
 class Promotion(LocalValue, kw_only=True):
-    """How a replica begins as primary."""
+    """The parameters for promoting a replica to primary."""
 
     generation: int
     setting: Setting
@@ -120,8 +120,9 @@ ReplicaStep = Seal | Follow | NoteIncomplete | NoteComplete | Rebuild
 def may_lead(node: int, record: ReplicationRecord, fact: ReplicaFact) -> bool:
     """Return True if the owner may start its replica as primary.
 
-    The cluster must have chosen this replica, and it must still have everything that it has ever reported. Its disk can
-    have been put back since. A primary whose processes have crashed may not know its position before it runs again.
+    The cluster must have chosen this replica, and it must still have everything that it has ever reported, because its
+    disk may have been rolled back. A primary whose processes have crashed may not know its position before it runs
+    again.
     """
     chosen = record.durability[-1:] and record.durability[-1].primary == node
     return bool(chosen) and fact.is_intact(record.data)
@@ -132,12 +133,12 @@ def replica_step(
 ) -> ReplicaStep | None:
     """Return the next step of the replica on `node`, which does not run as primary; None if it has to wait.
 
-    `fact` is the present state of the replica. `fits` is False if the primary cannot continue the data of this replica,
-    because the replica has changes that the primary lacks.
+    `fact` is the current status of the replica. `fits` is False if it has diverged: it has changes that the primary
+    lacks.
 
-    Before a replica gets a new copy, the database must say that the old one is incomplete. That is written only while
-    no durability record relies on the replica, and the primary relies on no incomplete copy. So a copy that an
-    acknowledged change needs is never deleted.
+    Before a full resync, the store must record the replica as incomplete. That is written only while no durability
+    record relies on the replica, and the primary relies on no incomplete replica. So data that an acknowledged change
+    needs are never deleted.
     """
     number = assignment.number
     if number < fact.number:
@@ -147,7 +148,7 @@ def replica_step(
     if assignment.phase != "run" or assignment.owner == node or not record.data:
         return None
     if record.adoption is not None or assignment.owner in record.incomplete:
-        return None  # a person has named other data, and no primary has them yet
+        return None  # an operator has adopted other data, and no primary has them yet
     if not fact.complete and not record.relies_on(node):
         return Rebuild(primary=assignment.owner, number=number, adoption=adoption_of(record.data))
     if fact.complete and fact.data == record.data and fits:

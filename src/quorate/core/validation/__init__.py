@@ -1,1 +1,1 @@
-"""Judge what was measured on machines that are or will be the nodes of a cluster (`quorate validate`)."""
+"""Evaluate the measurements of machines that are or will be the nodes of a cluster (`quorate validate`)."""

@@ -1,4 +1,4 @@
-"""Check that the clocks of the machines show the same time, and that something keeps them right."""
+"""Check that the clocks of the machines agree, and that NTP or another time service synchronizes them."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.model.problems import warning
 from quorate.schema.validation import ValidationCheck
 
 LARGEST_DIFFERENCE_S: Final = 1.0
-"""A larger difference between two clocks is reported. The measurement can be wrong by some tenths of a second."""
+"""The maximum clock skew without a warning. The measurement can be off by some tenths of a second."""
 
 
 def check_clocks(measured: Measurements) -> ValidationCheck:

@@ -1,4 +1,4 @@
-"""Hold everything that a validation has measured, and make the results of checks."""
+"""Define the measurements of a validation, and the helpers that build the results of checks."""
 
 from __future__ import annotations
 
@@ -21,28 +21,29 @@ class Measurements(LocalValue):
     """What was measured on the machines, and between them. All mappings have the names of machines as keys."""
 
     machines: Mapping[str, MachineFacts]
-    """The facts of all machines that have answered."""
+    """The data collected from each machine that has responded."""
     silent: Mapping[str, str] = {}
-    """The machines that have not answered, each with the reason."""
+    """The machines that have not responded, each with the reason."""
     clocks_s: Mapping[str, float] = {}
-    """By how many seconds the clock of each machine is ahead of the clock of the machine that asks."""
+    """By how many seconds the clock of each machine is ahead of that of the calling machine."""
     names: Mapping[str, Mapping[str, tuple[str, ...]]] = {}
-    """The addresses that each machine finds if it looks up the host names of all machines."""
+    """For each machine: the addresses to which it resolves the host names of all machines."""
     paths: tuple[MeasuredPath, ...] = ()
     """The measured paths. Empty if only one machine is checked."""
     locks: Mapping[str, Mapping[str, LockTrial]] = {}
-    """For each machine and shared folder: what happened when the machine tried to take the lock of the first one."""
+    """For each machine and shared directory: the result of its attempt to take the lock that the first machine
+    holds."""
     reservations: Mapping[str, Mapping[str, ReservationTrial]] | None = None
-    """For each machine and shared disk: what happened when the machine tried to reserve it. None: nobody has tried."""
+    """For each machine and shared disk: the result of its attempt to reserve it. None if no attempt was made."""
     storage: Mapping[str, str] = {}
-    """The shared folders and disks that all free machines must check. For the quorum disk of a running cluster: the key
-    of the node that has reserved it."""
+    """The shared directories and disks that all machines outside a cluster must check. For the quorum disk of a
+    running cluster, the value is the key of the node that has reserved it."""
     logins: Mapping[str, str] = {}
-    """What ssh needs to reach each machine, such as root@n1."""
+    """The ssh destination of each machine, such as root@n1."""
     cluster: str = ""
     """The name of the cluster that runs on these machines. Empty: none."""
     cluster_problems: tuple[Problem, ...] = ()
-    """The present problems of this cluster."""
+    """The current problems of this cluster."""
     votes: int = 0
     """The number of votes in this cluster."""
     joining: Mapping[str, tuple[Problem, ...]] = {}
@@ -59,16 +60,16 @@ Check: TypeAlias = Callable[[Measurements], ValidationCheck]
 
 
 def checked(area: str, found: str, problems: Sequence[Problem] = ()) -> ValidationCheck:
-    """Return the result of a check that ran."""
+    """Build the result of a check that ran."""
     result: CheckResult = "failed" if has_errors(problems) else "warning" if problems else "passed"
     return ValidationCheck(area=area, result=result, found=found, problems=tuple(problems))
 
 
 def place(machine: str) -> str:
-    """Return the place of a problem that is about one machine."""
+    """Return the `where` of a problem that concerns one machine."""
     return f"node.{machine}"
 
 
 def names_in_words(names: Iterable[str]) -> str:
-    """Return names as a list for people, in order and without repetitions."""
+    """Return names as a sorted, comma-separated list without duplicates."""
     return ", ".join(sorted(set(names)))

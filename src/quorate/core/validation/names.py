@@ -1,6 +1,6 @@
-"""Check that the machines have different names, and find each other by these names.
+"""Check that the machines have unique host names, and can resolve each other's names.
 
-The nodes of a cluster use addresses, not names. But programs in groups, and people, use names.
+The nodes of a cluster use addresses, not names. But programs in groups, and users, use names.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quorate.schema.validation import ValidationCheck
 
 
 def check_names(measured: Measurements) -> ValidationCheck:
-    """Check the host names and the ids of the machines, and to which addresses the names lead."""
+    """Check the host names and machine ids, and to which addresses the names resolve."""
     problems: list[Problem] = []
     for host_name, machines in _equal({name: facts.host_name for name, facts in measured.machines.items()}):
         problems.append(error("validation_host_name_twice", host_name=host_name, machines=names_in_words(machines)))
@@ -56,7 +56,7 @@ def _others(measured: Measurements, machine: str) -> list[tuple[str, str]]:
 
 
 def _is_wrong(measured: Measurements, machine: str, found: Mapping[str, tuple[str, ...]]) -> bool:
-    """Return True if the host name of a machine leads to no address, or to addresses that the machine does not have."""
+    """Return True if a machine's host name does not resolve, or only to addresses that the machine does not have."""
     facts = measured.machines[machine]
     return not set(found.get(facts.host_name, ())) & {one.address for one in facts.addresses}
 

@@ -1,6 +1,6 @@
-"""Check the networks of the machines: common subnets, addresses, blocked ports, losses, delays and large packets.
+"""Check the networks of the machines: common subnets, addresses, blocked ports, packet loss, latency and MTU.
 
-A virtual network inside each machine, such as that of containers, has the same subnet on all machines but connects none
+A virtual network inside each machine, such as a container bridge, has the same subnet on all machines but connects none
 of them. So a subnet in which nothing arrives is only a warning if the machines have another common network that works.
 """
 
@@ -20,11 +20,11 @@ from quorate.model.shown_text import counted
 from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath, ValidationCheck
 
 LARGEST_LOSS: Final = 0.02
-"""The part of the packets that may be lost on a path without a warning."""
+"""The fraction of packets that may be lost on a path without a warning."""
 
 
 def _subnet(address: MachineAddress) -> str:
-    """Return the subnet of an address. Return an empty text for a single address without a subnet."""
+    """Return the subnet of an address; an empty string for a single address without a subnet."""
     interface = ipaddress.ip_interface(f"{address.address}/{address.prefix_length}")
     return str(interface.network) if interface.network.num_addresses > 1 else ""
 
@@ -146,7 +146,7 @@ def _blocked_on(network: str, paths: Iterable[MeasuredPath], connected: Abstract
 
 
 def _quality(paths: Iterable[MeasuredPath]) -> list[Problem]:
-    """Return the problems of paths that work: losses, long delays, and large packets that do not arrive."""
+    """Return the problems of paths that work: packet loss, high latency, and large packets that do not arrive."""
     problems: list[Problem] = []
     limit_us = round(PROFILES["default"].store_heartbeat_s * 1e6)
     for path in paths:

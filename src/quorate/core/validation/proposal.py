@@ -22,7 +22,7 @@ class ProposedNode(LocalValue):
 
 
 class Proposal(LocalValue):
-    """What `cluster create` would make. The first node creates the cluster, and the others join it."""
+    """What `cluster create` would create. The first node creates the cluster, and the others join it."""
 
     nodes: tuple[ProposedNode, ...]
     networks: Mapping[str, str]
@@ -33,10 +33,10 @@ class Proposal(LocalValue):
 def propose(
     cluster: str, measured: Measurements, networks: Mapping[str, str], client_networks: Mapping[str, str]
 ) -> Proposal:
-    """Return the proposal for machines that have all answered. Raises Refused.
+    """Return the proposal for machines that have all responded, or raise `Refused`.
 
-    `networks` and `client_networks` are the subnets that people have chosen, by their names. Without `networks`, the
-    nodes use every other subnet in which all machines reach each other.
+    `networks` and `client_networks` are the subnets that the user has chosen, by name. Without `networks`, the nodes
+    use all remaining subnets in which all machines reach each other.
     """
     machines = measured.machines
     problems = [
@@ -74,7 +74,7 @@ def propose(
 
 
 def _chosen(given: Mapping[str, str], common: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:
-    """Return the subnets that people have named. Add a problem for each one in which not all machines are."""
+    """Return the subnets that the user has named. Add a problem for each one that not all machines are in."""
     found = {}
     for name, text in given.items():
         try:

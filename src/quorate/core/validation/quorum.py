@@ -42,9 +42,9 @@ def _check_new_votes(measured: Measurements) -> ValidationCheck:
 
 
 def _sites(measured: Measurements) -> list[set[str]]:
-    """Return the groups of machines that are close to each other, as far as the round trips show it.
+    """Return the sets of machines that are close to each other, judging by the round-trip times.
 
-    Only the shortest round trip of a path counts, because a busy machine delays most answers.
+    Only the shortest round trip of a path counts, because a busy machine delays most responses.
     """
     sites: list[set[str]] = []
     for path in (one for one in measured.paths if one.shortest_us >= 0):
@@ -56,7 +56,7 @@ def _sites(measured: Measurements) -> list[set[str]]:
 
 
 def check_configuration(measured: Measurements) -> ValidationCheck:
-    """Check the present problems of a running cluster, which `quorate status` also shows."""
+    """Check the current problems of a running cluster, which `quorate status` also shows."""
     if not measured.cluster:
         found = "the machines do not belong to a cluster yet"
         return ValidationCheck(area="configuration", result="not_applicable", found=found)

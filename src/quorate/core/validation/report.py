@@ -1,4 +1,4 @@
-"""Run all checks on what was measured, and make the report of a validation."""
+"""Run all checks on the measurements, and build the report of a validation."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def make_report(measured: Measurements, at: str) -> ValidationReport:
 
 
 def _status(checks: Iterable[ValidationCheck], where: str = "") -> ValidationStatus:
-    """Return the status of a validation, or of the machine at this place."""
+    """Return the status of a validation, or of the machine that `where` names."""
     status = ValidationStatus.COMPLETED
     for check in checks:
         severities = {problem.severity for problem in check.problems if not where or problem.where == where}

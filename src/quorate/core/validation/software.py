@@ -1,4 +1,4 @@
-"""Check that all machines answer, and that they have the same software."""
+"""Check that all machines respond, and that they have the same software."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _STEPS: Final = {
     "password is required": "let this user run sudo without a password, or log in as root",
     "not found": "install the missing program there",
 }
-"""What helps, by a part of the error that ssh or the remote shell prints."""
+"""Remedies, keyed by a substring of the error that ssh or the remote shell prints."""
 
 
 def _step(why: str, login: str) -> str:
@@ -30,7 +30,7 @@ def _step(why: str, login: str) -> str:
 
 
 def check_answers(measured: Measurements) -> ValidationCheck:
-    """Check that every machine has answered, that none is the node of another cluster, and that new ones may join."""
+    """Check that every machine has responded, that none is a node of another cluster, and that new ones may join."""
     problems = [
         warning("validation_node_silent", where=place(machine), node=machine)
         if measured.cluster and machine not in measured.joining

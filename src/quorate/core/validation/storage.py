@@ -12,11 +12,11 @@ from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import MachineFacts, ValidationCheck
 
 NO_DISK: Final = "it has no such disk, or is a node of a cluster"
-"""Why a disk is not tried if a machine says nothing about it."""
+"""The reason for not testing a disk that a machine does not report."""
 
 
 def _lock_problems(measured: Measurements) -> list[Problem]:
-    """Return a problem for each machine that a lock in a shared folder does not keep out."""
+    """Return a problem for each machine that a lock in a shared directory does not exclude."""
     found = []
     for machine, trials in measured.locks.items():
         for path, outcome in trials.items():
@@ -75,7 +75,7 @@ def _reservation_problems(measured: Measurements) -> list[Problem]:
 
 
 def check_storage(measured: Measurements) -> ValidationCheck:
-    """Check how long it takes until a small write is durable, and if shared storage has locks and reservations."""
+    """Check the fsync latency, and whether locks and reservations work on the shared storage."""
     problems = [
         replace(problem, where=place(machine))
         for machine, facts in measured.machines.items()
@@ -84,7 +84,7 @@ def check_storage(measured: Measurements) -> ValidationCheck:
     problems += _path_problems(measured) + _lock_problems(measured) + _reservation_problems(measured)
     times = {machine: facts.sync_ms for machine, facts in measured.machines.items() if facts.sync_ms >= 0}
     unknown = measured.machines.keys() & (measured.joining or measured.machines).keys() - times.keys()
-    if unknown and not measured.has_only_nodes and not problems:  # in a cluster, only voters have the database
+    if unknown and not measured.has_only_nodes and not problems:  # in a cluster, only voters run etcd
         found = f"the disk was not tested on {names_in_words(unknown)}: only root can do this, and not on a node"
         return ValidationCheck(area="storage", result="not_run", found=found)
     problems += [
