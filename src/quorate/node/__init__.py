@@ -1,1 +1,1 @@
-"""The code that runs on every node: the sentinel, the service, and what both need."""
+"""The code that runs on every node: the sentinel, the daemon, and what they share."""

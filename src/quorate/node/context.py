@@ -1,7 +1,7 @@
-"""Keep what all parts of a node's service need: the node's identity, the data that it has read, and its connections.
+"""The state that all components of the daemon share: the node's identity, the cache, and the connections.
 
-Each part of the service gets the same `NodeContext`. What only one part needs is passed to that part by name. The
-service updates the context before it tells its parts about a change of the database.
+Every component gets the same `NodeContext`. A dependency of only one component is passed to it explicitly. The daemon
+updates the context before it notifies its components of a store change.
 """
 
 from __future__ import annotations
@@ -32,16 +32,16 @@ from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 
 LONGEST_REST_S: Final = 1.5
-"""Seconds after which a regular check is made although the service takes no steps, for example at its start."""
+"""The maximum wait before a periodic check if the daemon takes no steps, for example during startup."""
 
 
 def key_prefix(cluster_id: str) -> str:
-    """Return the beginning of all keys of a cluster in the database."""
+    """Return the prefix of all of a cluster's keys in the store."""
     return f"/quorate/{cluster_id}/"
 
 
 class NodeContext:
-    """Holds what every part of this node's service needs."""
+    """The state shared by all components of this node's daemon."""
 
     def __init__(
         self,
@@ -62,13 +62,10 @@ class NodeContext:
         self.identity = identity
         self.node = identity.node
         self.replica = replica
-        """The nodes, users and settings of the cluster, as this node last read them.
-
-        The service uses this copy until it has read the database.
-        """
+        """The cluster's nodes, users and settings as last saved. The daemon uses them until it has read the store."""
         self.replica_file = ReplicaFile(file_paths, replica)
         self.supervisor = Supervisor()
-        """Gets the errors of all work that is not essential."""
+        """Receives the errors of all non-essential tasks."""
         self.membership = membership
         self.view = view
         self.etcd_client = etcd_client
@@ -80,57 +77,54 @@ class NodeContext:
         self.report: Report | None = None
         """The latest report of the sentinel. None if the sentinel has not reported yet."""
         self.processes: dict[str, int] = {}
-        """The ids of this node's processes by name, as the sentinel last reported them. Empty before its report."""
+        """The PIDs of this node's processes by name, as the sentinel last reported them. Empty before its report."""
         self.replica_updated_at = 0.0
-        """The time when the database last reported a change, in seconds since boot. 0 if it was not read yet."""
+        """When the store last reported a change, in seconds since boot. 0 before the first read."""
         self.store_members: tuple[Member, ...] = ()
-        """The members of the database, as etcd last listed them."""
+        """The etcd members, as etcd last listed them."""
         self.storage_holder = 0
         """The node that controls the quorum storage, as this node sees it; 0 if no node controls it."""
         self.key_prefix = key_prefix(identity.cluster_id)
-        """The beginning of all keys of this cluster in the database."""
+        """The prefix of all of this cluster's keys in the store."""
         self._send: Callable[[channel.ToSentinel], None] | None = None
         self._stepped = asyncio.Event()
         self._steps = 0
         self._gives_way_until: float | None = None
         self._checked_after = WeakKeyDictionary[asyncio.Task[Any], int]()
-        """For each task with regular checks: how many steps the service had taken before its last check."""
+        """For each periodic task, the daemon's step count before its last check."""
         self._began = boot_time_s()
 
-    # ---------------------------------------------------------------- what is known
+    # ---------------------------------------------------------------- cluster state
 
     def nodes(self) -> tuple[NodeSpec, ...]:
-        """Return the specifications of all nodes.
-
-        If the database was not read yet, this node's copy of them is used.
-        """
+        """Return the specs of all nodes. Fall back to the saved ones until the store has been read."""
         return tuple(known.record for known in self.view.nodes.values()) or self.replica.nodes
 
     def own_spec(self) -> NodeSpec:
-        """Return this node's specification. If the database was not read yet, this node's copy of it is used."""
+        """Return this node's spec. Fall back to the saved one until the store has been read."""
         return next(spec for spec in (*self.nodes(), *self.replica.nodes) if spec.node == self.node)
 
     def member_url_of(self, node: int) -> str:
-        """Return the URL of a node's member of the database."""
+        """Return the client URL of a node's etcd member."""
         return self.view.nodes[node].record.client_url
 
     def own_member_url(self) -> str:
-        """Return the URL of this node's member of the database. Return "" if this node has no vote."""
+        """Return the client URL of this node's etcd member, or "" if this node has no vote."""
         spec = self.own_spec()
         return spec.client_url if spec.votes else ""
 
     def other_member_urls(self) -> dict[str, str]:
-        """Return the URLs of the other nodes' database members that vote, by the name of the node."""
+        """Return the client URLs of the other voting etcd members, by node name."""
         return {spec.name: spec.client_url for spec in self.nodes() if spec.votes and spec.node != self.node}
 
     @property
     def quorum_spec(self) -> QuorumSpec:
-        """The quorum configuration. If the database was not read yet, this node's copy of it is used."""
+        """The quorum configuration, or the saved one until the store has been read."""
         return self.view.quorum_spec if self.replica_updated_at else self.replica.quorum
 
     @property
     def known_epoch(self) -> int:
-        """An epoch on the newest timeline that this node knows, also before it has read the database."""
+        """An epoch on the newest timeline that this node knows. Available before the store has been read."""
         return max(self.view.authority.epoch, self.replica.epoch)
 
     def quiet_networks(self) -> tuple[str, ...]:
@@ -140,7 +134,7 @@ class NodeContext:
 
     @property
     def installed_etcd(self) -> str:
-        """The version of the etcd with which this node starts a member; empty if it is not known yet."""
+        """The etcd version installed on this node; empty if not known yet."""
         return self.membership.software.etcd.installed
 
     def leads(self) -> bool:
@@ -148,14 +142,11 @@ class NodeContext:
         return self.report is not None and self.membership.leads(self.view.authority, self.report)
 
     def is_up(self) -> bool:
-        """Return True if the database lists this incarnation of the node as up."""
+        """Return True if the store lists this incarnation of the node as up."""
         return self.membership.is_up(self.view.authority)
 
     def replica_age_s(self) -> float:
-        """Return the seconds since the database last reported a change.
-
-        If the database has not reported any change yet, the seconds count from the start of the service.
-        """
+        """Return the seconds since the store last reported a change, or else since the daemon started."""
         return boot_time_s() - (self.replica_updated_at or self._began)
 
     def heard(self) -> tuple[Heard, ...]:
@@ -163,15 +154,15 @@ class NodeContext:
         return self.report.heard if self.report is not None else ()
 
     def hears(self, node: int) -> bool:
-        """Return True if heartbeats of the given node arrive."""
+        """Return True if heartbeats from `node` are arriving."""
         return any(one.peer.node == node and not one.silent for one in self.heard())
 
     def wall_time(self) -> str:
-        """Return the time of day in UTC, with milliseconds. The text is for people and records only."""
+        """Return the current UTC time in ISO 8601 with milliseconds. Use it only for display and records."""
         return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
 
     def wall_time_s(self) -> float:
-        """Return the seconds since 1970. Leases never depend on this time, because the clock can jump."""
+        """Return the Unix time. Leases never depend on it, because the wall clock can jump."""
         return datetime.now(UTC).timestamp()
 
     # ---------------------------------------------------------------- sentinel and steps
@@ -182,16 +173,16 @@ class NodeContext:
         return self._send is not None
 
     def connect(self, send: Callable[[channel.ToSentinel], None]) -> None:
-        """From now on, use the function `send` to send messages to the sentinel."""
+        """Set the callback that sends messages to the sentinel."""
         self._send = send
 
     def send_to_sentinel(self, message: channel.ToSentinel) -> None:
-        """Send a message to the sentinel. If the service is not connected to the sentinel, nothing is sent."""
+        """Send a message to the sentinel, or drop it if there is no connection."""
         if self._send is not None:
             self._send(message)
 
     def wake_waiting_tasks(self) -> None:
-        """Wake every task that waits for the next step of the service."""
+        """Wake every task that waits for the daemon's next step."""
         if self._gives_way_until is not None and not self._are_leases_at_risk():
             self._gives_way_until = None
         self._steps += 1
@@ -199,14 +190,14 @@ class NodeContext:
         self._stepped = asyncio.Event()
 
     async def stepped(self) -> None:
-        """Wait until the service has finished its next step."""
+        """Wait until the daemon has finished its next step."""
         await self._stepped.wait()
 
     async def give_way(self, unless: Callable[[], object] = bool) -> None:
-        """Wait while the database is needed for leases or a takeover. Call this before work that is not urgent.
+        """Wait while leases or a takeover need the store. Call this before non-urgent work.
 
-        All waits of one risk end after twice the takeover bound, because a node can stay silent until a person acts.
-        `unless` returns a true value if the work has become urgent.
+        All waits for one risk time out after twice the takeover bound, because a node can stay unreachable until an
+        operator acts. `unless` returns a true value once the work has become urgent.
         """
         if not self._are_leases_at_risk():
             return
@@ -224,10 +215,10 @@ class NodeContext:
         return any(known.record.suspicion is not None for known in self.view.authority.up().values())
 
     async def rest(self, interval_s: float) -> None:
-        """Wait before the next regular check of a task: at least `interval_s`, and until the service takes a step.
+        """Wait before a task's next periodic check: at least `interval_s`, and until the daemon takes a step.
 
-        The service takes a step when something changes, and about once a second otherwise. So a task checks soon after
-        a change. On an idle node, all tasks check at the same moments, which costs little processor time.
+        The daemon takes a step on every change, and otherwise about once a second. So a task checks soon after a
+        change. On an idle node, all tasks wake together, which saves CPU time.
         """
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         assert task is not None

@@ -1,7 +1,7 @@
-"""Protect the sentinel from a lack of memory, processor time and open files.
+"""Protect the sentinel from running out of memory, CPU time and file descriptors.
 
-`log` writes the sentinel's log lines, and `lock_for_process` makes sure that only one sentinel runs. The sentinel loads
-this module, so the module needs no library except the standard library.
+`log` writes the sentinel's log, and `lock_for_process` ensures that only one sentinel runs. The sentinel imports this
+module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -26,31 +26,29 @@ _MCL_FUTURE: Final = 2
 _MCL_ONFAULT: Final = 4
 
 OPEN_FILES_LIMIT: Final = 65536
-"""How many files the sentinel may have open at the same time.
+"""The sentinel's RLIMIT_NOFILE, which its children inherit.
 
-The sentinel needs an open file for each process of a resource, and for each connection to a host or service. The child
-processes of the sentinel inherit the limit.
-"""
+The sentinel needs a descriptor for each resource process, and for each connection to a resource host or the daemon."""
 
 LOCK_RETRY_S: Final = 0.05
-"""Seconds between two attempts to lock a file, because the system call for locks has no time limit of its own."""
+"""Seconds between attempts to lock a file, because `flock` has no timeout."""
 
 
 def log(text: str, process_name: str = "sentinel") -> None:
-    """Write one line into the log: the time in UTC, the name of the process, and the text.
+    """Log one line with the UTC time, the process name and the text.
 
-    Names in the text may come from other machines, so control characters are made harmless.
+    Control characters are neutralized, because names in the text may come from other machines.
     """
     stamp = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3]
     try:
         sys.stderr.write(f"{stamp}Z {process_name}: {printable_text(text)}\n")
         sys.stderr.flush()
     except OSError:
-        pass  # a full disk or a closed terminal must not end the node
+        pass  # a full disk or a closed terminal must not crash the node
 
 
 class ProblemLog:
-    """Writes each lasting problem into the log once, and not after every attempt that fails."""
+    """Logs a persistent problem once, instead of after every failed attempt."""
 
     def __init__(self, process_name: str = "sentinel") -> None:
         self._process_name = process_name
@@ -63,17 +61,14 @@ class ProblemLog:
         self._logged[what] = str(problem)
 
     def clear(self, what: str) -> None:
-        """Note that the problem of `what` is over. If the problem comes back, it is logged again."""
+        """Mark the problem of `what` as resolved, so that a recurrence is logged again."""
         self._logged.pop(what, None)
 
 
 def lock_for_process(path: Path, limit_s: float) -> int | None:
-    """Lock the file for this process until the process ends. Return the descriptor of the open file.
-
-    Return None if another process keeps the file locked. The wait for the lock takes at most `limit_s` seconds.
-    """
+    """Lock a file until this process exits. Return its descriptor, or None if it is still locked after `limit_s`."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    # The kernel closes and unlocks the file when this process ends.
+    # The kernel releases the lock when this process exits.
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     if lock_in_time(descriptor, limit_s):
         return descriptor
@@ -82,10 +77,9 @@ def lock_for_process(path: Path, limit_s: float) -> int | None:
 
 
 def lock_in_time(descriptor: int, limit_s: float) -> bool:
-    """Lock an open file or folder. Return False if another process keeps it locked for `limit_s` seconds.
+    """Lock an open file or directory. Return False if another process still holds the lock after `limit_s`.
 
-    Python has no file lock with a time limit. A signal could end the wait, but it would also end other waits in this
-    process. Therefore the function tries repeatedly.
+    `flock` has no timeout, and a signal would also interrupt other waits in this process. So this function polls.
     """
     deadline_s = time.monotonic() + limit_s
     while True:
@@ -115,18 +109,17 @@ def is_locked(path: Path) -> bool:
 
 
 def lose_priority() -> None:
-    """Take the processor time of an ordinary program from now on. `harden` gives the priority back."""
-    with contextlib.suppress(OSError):  # a process without priority may perhaps not change its scheduling
+    """Drop to normal scheduling priority. `harden` restores the real-time priority."""
+    with contextlib.suppress(OSError):  # an unprivileged process may be unable to change its scheduling
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, 0, 0)
 
 
 def harden(options: Mapping[str, object]) -> None:
-    """Protect this process from a lack of memory, processor time and open files. `options` are those of node.toml.
+    """Protect this process from running out of memory, CPU time and descriptors. `options` come from node.toml.
 
-    Each page of memory is locked when the process first uses it, so that the page is never swapped out. The process
-    gets real-time scheduling, and the out-of-memory killer ends this process last. If one of these measures fails, the
-    failure is logged, and the other measures are still taken.
+    Each memory page is locked on first use, so it is never swapped out. The process gets real-time scheduling, and the
+    OOM killer picks it last. A measure that fails is logged, and the others are still applied.
     """
     realtime_priority = int(str(options.get("realtime_priority", 10)))
     if options.get("lock_memory", True) and ctypes.CDLL(None).mlockall(_MCL_CURRENT | _MCL_FUTURE | _MCL_ONFAULT) != 0:

@@ -1,13 +1,12 @@
-"""Write the service's log: one line of JSON for each event, on standard error, which the sentinel redirects to a file.
+"""Write the daemon's log: one JSON line per event on standard error, which the sentinel redirects to a file.
 
-The name of an event is fixed and has a few words, so that people can filter log lines by the event. The sentence for
-people is in the field `detail` of a log line.
+Event names are short and fixed, so that lines can be filtered by event. The human-readable message is in the `detail`
+field.
 
-The property `log_level` of the cluster sets the lowest level of the log lines that are written. `log_level` in
-node.toml can choose more lines for one node.
+The cluster property `log_level` sets the minimum level. `log_level` in node.toml can make one node more verbose.
 
-This module imports little, so that the service starts fast. A service that was killed must start again and renew the
-node's lease before the lease ends. A logging library took a fifth of the service's start time (docs/decisions/0024).
+This module imports little, because a killed daemon must restart and renew the node's lease before it expires. A logging
+library took a fifth of the daemon's startup time (docs/decisions/0024).
 """
 
 from __future__ import annotations
@@ -24,31 +23,27 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
 LEVELS: Final = ("trace", "debug", "info", "warning", "error")
-"""The levels of log lines, from the most detailed to the most severe.
-
-The log contains the lines of the chosen level and of all more severe levels.
-"""
+"""The log levels, from the most verbose to the most severe."""
 
 NORMAL: Final = 3
-"""The normal `log_level` of a cluster. The values from 5 to 1 stand for the levels in `LEVELS`, 0 stands for none."""
+"""A cluster's default `log_level`. The values 5 to 1 stand for the levels in `LEVELS`, and 0 for no logging."""
 
 RETRY_PERIOD_S: Final = 60.0
 
 
 class ServiceLog:
-    """Writes the log of the service process."""
+    """The daemon's structured logger."""
 
     def __init__(self, now_s: Callable[[], float] = boot_time_s) -> None:
         self._now_s = now_s
         self._min_level = LEVELS.index("info")
         self._retries: dict[tuple[str, str], float] = {}
-        """The events and reasons of the retries that were logged lately, and until when they are not repeated."""
+        """The recently logged retries by event and reason, and until when each is suppressed."""
 
     def set_level(self, own: str, of_cluster: int = NORMAL) -> None:
-        """From now on, log only events of a certain level and of more severe levels.
+        """Set the minimum level to the more verbose of `own` and `of_cluster`.
 
-        `own` is the level that node.toml names, or empty. `of_cluster` is the cluster's `log_level`. The one that asks
-        for more lines counts.
+        `own` is the level in node.toml, or empty. `of_cluster` is the cluster's `log_level`.
         """
         level = len(LEVELS) - of_cluster
         self._min_level = min(level, LEVELS.index(own)) if own else level
@@ -66,7 +61,7 @@ class ServiceLog:
         self._write("info", event, fields)
 
     def retry(self, event: str, *, detail: str) -> None:
-        """Log why a task tries something again. The same reason is logged only once in `RETRY_PERIOD_S`."""
+        """Log why a task retries. The same reason is logged at most once per `RETRY_PERIOD_S`."""
         now_s = self._now_s()
         self._retries = {retry: until_s for retry, until_s in self._retries.items() if now_s < until_s}
         if (event, detail) not in self._retries:
@@ -74,7 +69,7 @@ class ServiceLog:
             self.info(event, detail=detail)
 
     def warning(self, event: str, **fields: object) -> None:
-        """Log an event that somebody should look at."""
+        """Log an event that needs attention."""
         self._write("warning", event, fields)
 
     def error(self, event: str, **fields: object) -> None:
@@ -91,19 +86,18 @@ class ServiceLog:
             sys.stderr.write(json.dumps(line, default=str) + "\n")
             sys.stderr.flush()
         except OSError:
-            pass  # a full disk loses log lines, but must not end the service
+            pass  # a full disk loses log lines, but must not crash the daemon
 
 
 log: Final = ServiceLog()
-"""The log into which all parts of the service write."""
+"""The logger that the whole daemon uses."""
 
 
 class LibraryLog(logging.Handler):
-    """Writes the log messages of the web server, asyncio and the REST API in the same form as all other log lines.
+    """Forwards `logging` records of the web server, asyncio and the REST API to the daemon's log.
 
-    A machine without a certificate can cause a log message of the web server with every request. So each place in the
-    code may write only a few log lines a minute. If log lines were left out, the next line from the same place contains
-    their number.
+    An unauthenticated client can trigger a web server message with every request. So each call site is rate-limited to
+    a few lines a minute, and its next line says how many were dropped.
     """
 
     def __init__(self, target: ServiceLog, now_s: Callable[[], float] = boot_time_s) -> None:
@@ -113,7 +107,7 @@ class LibraryLog(logging.Handler):
 
     @override
     def emit(self, record: logging.LogRecord) -> None:
-        """Write a log message of a library, or only count it if the same place in the code has caused too many."""
+        """Write a library's log record, or only count it if its call site is over the rate limit."""
         counted = self._limit.admit((record.pathname, record.lineno), self._now_s())
         if counted is None:
             return

@@ -1,4 +1,4 @@
-"""Shorten the logs of a node's processes while they are written, so that no process can fill the disk with its log."""
+"""Limit the size of the logs of a node's processes, so that no process can fill the disk with its log."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 CHECK_INTERVAL_S: Final = 1.0
 QUIET_INTERVAL_S: Final = 4.0
-"""Seconds until the next check if no log has grown since the check before."""
+"""Seconds until the next check if no log has grown since the last one."""
 DISK_LIMIT_S: Final = 10.0
 
 
 async def keep_logs_short(folder: Path, rest: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
-    """Shorten every log in the folder that becomes too long. The function runs until its task is cancelled.
+    """Shorten every log in `folder` that grows too large, until the task is cancelled.
 
-    `rest` waits for at least so many seconds.
+    `rest` waits for at least the given number of seconds.
     """
     disk = DiskWork(f"the disk of {folder}", DISK_LIMIT_S)
     former, size = -1, 0

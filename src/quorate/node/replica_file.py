@@ -1,4 +1,4 @@
-"""Keep on the disk what the next start of the service must know before it can read the database."""
+"""Persist what the daemon must know at its next start, before it can read the store."""
 
 from __future__ import annotations
 
@@ -11,25 +11,25 @@ from quorate.runtime.threads import in_thread
 
 
 class ReplicaFile:
-    """Writes the newest nodes, users and settings in a thread. All nodes get a change at once, and none may stall."""
+    """Saves the latest nodes, users and settings in a thread: all nodes get a change together, and none may stall."""
 
     def __init__(self, file_paths: FilePaths, saved: Replica) -> None:
         self._file_paths = file_paths
         self.saved = saved
-        """What is on the disk."""
+        """The content that is on disk."""
         self._newest = saved
         self._changed = asyncio.Event()
         self._settled = asyncio.Event()
         self._settled.set()
 
     def update(self, replica: Replica) -> None:
-        """Let `run` write this content soon."""
+        """Queue new content for `run` to write."""
         self._newest = replica
         self._settled.clear()
         self._changed.set()
 
     async def settled(self) -> None:
-        """Wait until the newest content is on the disk, or the disk has refused it."""
+        """Wait until the latest content is on disk, or its write has failed."""
         await self._settled.wait()
 
     async def run(self) -> None:
@@ -41,7 +41,7 @@ class ReplicaFile:
                 if replica != self.saved:
                     await in_thread(save_replica, self._file_paths, replica)
                     self.saved = replica
-            except OSError as problem:  # the next start reads the last copy
+            except OSError as problem:  # the next start reads the last saved content
                 log.warning("node list", detail=f"the copy of the node list cannot be written: {problem}")
             finally:
                 if not self._changed.is_set():

@@ -1,4 +1,4 @@
-"""Read and write the cluster database for the service, and return the outcome of each request."""
+"""Execute the daemon's reads and writes of the store, and return the outcome of each request."""
 
 from __future__ import annotations
 
@@ -32,16 +32,13 @@ from quorate.telemetry import Durations, Measurements
 
 MANY_ITEMS = 5000
 RETRY_PAUSE_S = 0.02
-"""Seconds to wait after a request to the database that failed at once.
-
-The service repeats a failed request at once. Without a pause, the repeated requests would use a whole processor.
-"""
+"""The pause after a store request that failed immediately. Without it, the daemon's retries would use a whole CPU."""
 
 
 class PrefixedStore:
-    """Gives access to the keys of one cluster through the `Store` port. Callers leave out the prefix of the cluster.
+    """A `Store` that adds one cluster's key prefix, so that callers can omit it.
 
-    `durations` gets the time of every answered request.
+    `durations` records the latency of every request that gets a response.
     """
 
     def __init__(self, store: Store, prefix: str, durations: Mapping[str, Durations] | None = None) -> None:
@@ -58,13 +55,13 @@ class PrefixedStore:
             timeout_s=timeout_s,
         )
         self._durations["read"].add(boot_time_s() - sent_at)
-        # Many keys are processed in a thread, so that the service still shows progress.
+        # Process many keys in a thread, so that the daemon still shows progress.
         if len(snapshot.items) > MANY_ITEMS:
             return Snapshot(snapshot.position, await in_thread(self._items, snapshot.items))
         return Snapshot(snapshot.position, self._items(snapshot.items))
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
-        """Write to the database if all guards are met, as `Store.commit` describes."""
+        """Write to the store if all guards hold, as `Store.commit` describes."""
         sent_at = boot_time_s()
         result = await self._store.commit(
             [self._guard(guard) for guard in guards], [self._write(write) for write in writes], timeout_s=timeout_s
@@ -110,24 +107,20 @@ class PrefixedStore:
 
 
 EXTRA_WRITE_S: Final = 0.002
-"""Seconds by which each write after the first one extends the time limit of a transaction.
+"""How much each additional write extends a transaction's timeout.
 
-The coordinator assigns all groups of a lost node in one transaction, at the moment when its machine is busiest.
-"""
+The coordinator assigns all groups of a lost node in one transaction, just when its machine is busiest."""
 
 
 MAX_READ_ATTEMPTS: Final = 3
-"""How many times a read of the database is sent.
-
-The first requests may be lost if the leader of etcd dies.
-"""
+"""How many times a read is sent. The first attempts may be lost if etcd's leader dies."""
 
 
 async def _read(store: Store, request: ReadRequest, limit_s: float) -> Answered:
-    """Read the database, and send the read again whenever no answer comes within `limit_s`.
+    """Read from the store, and send the read again whenever no response comes within `limit_s`.
 
-    Return the first answer, even if it is late. Raises StoreError. If late answers did not count, no lease could be
-    renewed while the database is slow.
+    Return the first response, even a late one: otherwise no lease could be renewed while the store is slow. Raises
+    StoreError.
     """
 
     async def ask(limit_s: float) -> Answered:
@@ -149,14 +142,14 @@ async def _read(store: Store, request: ReadRequest, limit_s: float) -> Answered:
 
 
 COPY_AFTER: Final = (0.25, 0.35)
-"""After these parts of its time limit, a transaction without an answer is sent again."""
+"""The fractions of its timeout after which a transaction without a response is sent again."""
 
 
 async def _commit(store: Store, request: CommitRequest, limit_s: float) -> Committed:
-    """Execute a transaction, and send it again if no answer comes soon. Raises StoreError.
+    """Execute a transaction, and send it again if no response comes soon. Raises StoreError.
 
-    While the members of etcd elect a leader, a transaction can be lost. Only a transaction that changes one of its own
-    guards is sent again, because the database can execute only one copy of it.
+    A transaction can be lost during a leader election. Only one that writes one of its own guarded keys is resent,
+    because etcd can then apply at most one attempt.
     """
     written = {write.key for write in request.writes}
     is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, Equals))
@@ -186,10 +179,10 @@ async def _commit(store: Store, request: CommitRequest, limit_s: float) -> Commi
 
 
 async def carry_out(store: Store, request: ReadRequest | CommitRequest, timings: Timings, patience: int = 1) -> Outcome:
-    """Send a request of the service to the database, and return its outcome.
+    """Send a request of the daemon to the store, and return its outcome.
 
-    If the request fails at once, the function returns after a short pause. `patience` is the factor for the time
-    limit of a transaction, and for the pauses between its copies.
+    If it fails immediately, return after a short pause. `patience` multiplies a transaction's timeout and the intervals
+    between its attempts.
     """
     sent_at = boot_time_s()  # a renewed lease counts from the time before its request was sent (rule 1)
     try:
@@ -201,15 +194,15 @@ async def carry_out(store: Store, request: ReadRequest | CommitRequest, timings:
         return Unknown() if isinstance(request, CommitRequest) else NotExecuted()
     except StoreError as problem:
         await asyncio.sleep(RETRY_PAUSE_S)
-        # etcd raises NOSPACE for the write that filled the quota, although it has executed that write.
+        # etcd raises NOSPACE for the write that filled the quota, although it has applied that write.
         unknown = isinstance(problem, StoreAlarm) and isinstance(request, CommitRequest)
         return Unknown() if unknown else NotExecuted()
 
 
 def tls_context(pki: Path) -> ssl.SSLContext:
-    """Return a TLS context with the certificate in the folder `pki` of a node or witness host.
+    """Return a TLS context with the certificate in `pki`, the key directory of a node or witness host.
 
-    The context trusts only certificates of the cluster's node authority.
+    It trusts only the cluster's node CA.
     """
     context = ssl.create_default_context(ssl.Purpose.SERVER_AUTH, cafile=str(pki / "node-ca.pem"))
     context.load_cert_chain(pki / "node.pem", pki / "node.key")

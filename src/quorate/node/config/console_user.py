@@ -1,6 +1,6 @@
-"""Find the user that runs the web console. It is never root (decision 0180).
+"""Look up the user that runs the web console. It is never root (decision 0180).
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -10,17 +10,16 @@ import pwd
 from typing import Final
 
 CONSOLE_USER: Final = "quorate-console"
-"""The Debian package makes this user."""
+"""The user that the Debian package creates."""
 NAMELESS_ID: Final = 65_530
-"""The number of the user and of its group on a machine without that user.
+"""The UID and GID to use if that user does not exist.
 
-Neither Debian nor systemd gives this number to anybody. `nobody` would not do: its other programs could read passwords
-in the memory of the console.
-"""
+Neither Debian nor systemd assigns this ID. `nobody` is unsuitable: its other processes could read passwords from the
+console's memory."""
 
 
 def console_ids() -> tuple[int, int]:
-    """Return the numbers of the user that runs the web console, and of its group."""
+    """Return the UID and GID of the web console."""
     if os.geteuid() != 0:
         return os.geteuid(), os.getegid()
     try:

@@ -1,8 +1,8 @@
-"""Read and write the two files that a node needs for its start: its identity, and what it last knew about the cluster.
+"""Read and write the two files that a node needs to start: its identity and its saved cluster configuration.
 
-`identity.json` never changes after `cluster create` or `node join`. `replica.json` contains the nodes, networks and
-profile as this node last read them from the database. A node needs this file only until the database answers. If one of
-the two files is damaged or belongs to another cluster, the node does not start. The file is never removed (design §2).
+`identity.json` never changes after `cluster create` or `node join`. `replica.json` holds the nodes, networks and
+profile as last read from the store, and is needed only until the store responds. If either file is corrupt or belongs
+to another cluster, the node does not start. The file is never removed (design §2).
 """
 
 from __future__ import annotations
@@ -30,32 +30,32 @@ class Identity(Value, frozen=True, kw_only=True):
 
 
 class Replica(Value, frozen=True, kw_only=True):
-    """The nodes and settings of the cluster as this node last read them from the database."""
+    """The cluster's nodes and settings as last read from the store, kept on disk for the next start."""
 
     cluster_id: str
     cluster: ClusterSpec
     nodes: tuple[NodeSpec, ...]
     users: dict[str, UserCertificate] = {}
-    """The people who may use the API, by the hash of their public keys."""
+    """The API users, by the hash of their public keys."""
     quorum: QuorumSpec = QuorumSpec()
     core_group: dict[str, bytes] = {}
-    """The records of the core group, by their keys in the database. Only a cluster that was never formed has them."""
+    """The records of the core group, by store key. Set only until the cluster is first formed."""
     networks_without_heartbeats: tuple[str, ...] = ()
-    """Names of the networks on which nodes send no heartbeats, because of the role of the network."""
+    """Names of the networks whose role excludes heartbeats."""
     epoch: int = 0
     """An epoch on the newest timeline that this node knows (`core.authority.forced_epoch`); 0 if it knows none."""
     abandoned: bool = False
-    """True if this node's member belongs to an older timeline, and must not run."""
+    """True if this node's etcd member belongs to an older timeline and must not run."""
 
 
 def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
-    """Replace the content of a file. After a crash, the file has either the old or the new content, never a mixture."""
+    """Replace a file atomically and durably."""
     make_folder(path.parent)
     temporary = path.with_name(path.name + ".new")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
     try:
         rest = data
-        while rest:  # if the disk is nearly full, `write` may write only a part and raise no error
+        while rest:  # on a nearly full disk, `write` may be short without raising
             rest = rest[os.write(descriptor, rest) :]
         os.fsync(descriptor)
     finally:
@@ -65,9 +65,9 @@ def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
 
 
 def load_identity(file_paths: FilePaths) -> Identity | None:
-    """Return the identity of this machine, or None if the machine belongs to no cluster.
+    """Return this node's identity, or None if the machine belongs to no cluster.
 
-    Raises Refused if the identity file is damaged or cannot be read.
+    Raises Refused if the identity file is corrupt or unreadable.
     """
     try:
         return decode(file_paths.identity.read_bytes(), Identity, str(file_paths.identity))
@@ -81,9 +81,9 @@ def load_identity(file_paths: FilePaths) -> Identity | None:
 
 
 def load_replica(file_paths: FilePaths, identity: Identity) -> Replica:
-    """Return what this node last knew about its cluster.
+    """Load the saved cluster configuration.
 
-    Raises Refused if the file replica.json is damaged or belongs to another cluster.
+    Raises Refused if replica.json is corrupt or belongs to another cluster.
     """
     try:
         replica = decode(file_paths.replica.read_bytes(), Replica, str(file_paths.replica))
@@ -96,7 +96,7 @@ def load_replica(file_paths: FilePaths, identity: Identity) -> Replica:
 
 
 def save_replica(file_paths: FilePaths, replica: Replica) -> None:
-    """Write the known nodes and settings of the cluster to the disk, because the next start needs them."""
+    """Save the cluster configuration for the next start, if it has changed."""
     data = encode(replica)
     if not file_paths.replica.exists() or file_paths.replica.read_bytes() != data:
         write_file(file_paths.replica, data)

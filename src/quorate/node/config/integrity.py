@@ -1,7 +1,7 @@
-"""Check the files of a node before anything starts, because a node with damaged files must not start.
+"""Validate a node's files before anything starts: a node with corrupt files must not start.
 
-This module checks keys and certificates, and if the list of nodes contains this node. The check reports all problems
-together, and changes or deletes no file.
+The check covers keys, certificates, and whether the node list contains this node. It reports all problems together and
+modifies nothing.
 """
 
 from __future__ import annotations
@@ -18,10 +18,7 @@ from quorate.ports.secret_keys import CannotOpen
 
 
 def check_files(file_paths: FilePaths, identity: Identity, replica: Replica) -> tuple[Problem, ...]:
-    """Return the problems of all files of this node.
-
-    The caller has already read the identity and the list of nodes, so damage of these two files is not checked here.
-    """
+    """Return the problems of this node's files, except the identity and node list that the caller has loaded."""
     found: list[Problem] = []
     if identity.node not in {spec.node for spec in replica.nodes}:
         where = str(file_paths.identity)

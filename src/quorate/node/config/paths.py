@@ -1,7 +1,7 @@
-"""Derive the paths of all files of one node from one root folder (design §8).
+"""Derive the paths of a node's files from one root directory (design §8).
 
-The root folder is `/`, or the value of `QUORATE_ROOT`, so that many nodes can run on one machine. The sentinel loads
-this module, so this module uses only Python's standard library.
+The root is `/`, or `QUORATE_ROOT` so that many nodes can run on one machine. The sentinel imports this module, so it
+uses only the standard library.
 """
 
 from __future__ import annotations
@@ -14,114 +14,103 @@ ROOT_ENVIRONMENT: Final = "QUORATE_ROOT"
 
 
 class FilePaths:
-    """The paths of all files and folders of one node."""
+    """The paths of a node's files and directories."""
 
     @staticmethod
     def from_environment() -> FilePaths:
-        """Return the paths below the folder in `QUORATE_ROOT`, or below `/` if this variable is not set."""
+        """Return the paths below `QUORATE_ROOT`, or below `/` if it is unset."""
         return FilePaths(Path(os.environ.get(ROOT_ENVIRONMENT, "/")))
 
     def __init__(self, root: Path) -> None:
         self.root: Final = root
         self.is_machine: Final = root == Path("/")
-        """True if the node is the only one on its machine, so that it may change settings of the machine."""
+        """True if the node has the machine to itself, and so may change system-wide settings."""
         self.settings: Final = root / "etc/quorate/node.toml"
-        """node.toml, the settings of this machine.
-
-        People can change this file; `cluster create` and `node join` make it.
-        """
+        """node.toml, this machine's settings. `cluster create` and `node join` create it; the administrator may edit
+        it."""
         self.light_witness: Final = root / "etc/quorate/light-witness.toml"
-        """light-witness.toml, which people write. This file contains this node's credentials for a light witness."""
+        """light-witness.toml, written by the administrator: this node's credentials for a light witness."""
         self.state: Final = root / "var/lib/quorate"
-        """The folder for everything that must survive a reboot."""
+        """The directory for everything that must survive a reboot."""
         self.run: Final = root / "run/quorate"
-        """The folder for sockets, and for files that are not needed after a reboot."""
+        """The directory for sockets and for files that need not survive a reboot."""
         self.identity: Final = self.state / "identity.json"
         """The file that says which node of which cluster this machine is."""
         self.cluster_formed: Final = self.state / "formed"
-        """A file that exists if the database has had content.
-
-        If this file exists, a missing data folder means that data are lost.
-        """
+        """A marker that the store has had content. If it exists, a missing data directory means data loss."""
         self.replica: Final = self.state / "replica.json"
-        """The cluster's nodes and settings, as this node last read them.
-
-        A starting node needs them until the database answers.
-        """
+        """The cluster's nodes and settings as last read. A starting node uses them until the store responds."""
         self.database_copy: Final = self.state / "copy.tar"
-        """A copy of the database, as this node last read it. People can read this file while the node is down."""
+        """A snapshot of the store as last read. The administrator can read it while the node is down."""
         self.pki: Final = self.state / "pki"
-        """The folder for keys and certificates."""
+        """The directory for keys and certificates."""
         self.cluster_certificate: Final = self.pki / "cluster.pem"
-        """The certificate that all nodes show at the cluster's own address."""
+        """The certificate that all nodes present at the cluster's virtual IP."""
         self.cluster_key: Final = self.pki / "cluster.key"
-        """The private key of this certificate."""
+        """The private key of the cluster certificate."""
         self.heartbeat_key: Final = self.pki / "heartbeat.key"
         """The key that authenticates heartbeats."""
         self.secret_keys: Final = self.pki / "secrets.key"
         """The keys that encrypt secret properties. The newest key is the last one."""
         self.replicas: Final = self.state / "replicas"
-        """The folder with what this node must know about its replicas of resources after a restart."""
+        """The directory with the persistent state of this node's replicas of resources."""
         self.registered_types: Final = self.state / "types"
-        """The folder with this node's copies of the registered resource types."""
+        """The directory with this node's copies of the registered resource types."""
         self.start_notes: Final = self.state / "started"
-        """The folder with a note for each resource of an OCF agent that was started here, and not stopped again."""
+        """The directory with a marker for each OCF resource that was started here and not yet stopped."""
         self.watched_servers: Final = self.state / "servers.json"
         """The servers that must not run outside the cluster, for a node that boots without a majority."""
         self.quorum_seen: Final = self.state / "quorum.json"
-        """The position in the log of the quorum resource's member, as this node last saw it."""
+        """The last seen log position of the quorum resource's etcd member."""
         self.light_note: Final = self.state / "light-witness.json"
-        """A file with what this node must remember about its light witness after a restart."""
+        """This node's persistent state for its light witness."""
         self.seen_logs: Final = self.state / "seen-members.json"
-        """The log positions of all nodes' database members, as this node last knew them."""
+        """The last known log positions of all nodes' etcd members."""
         self.seen_witness_log: Final = self.state / "seen-witness.json"
-        """The log position of the witness host's database member, as the witness host last reported it."""
+        """The last reported log position of the witness host's etcd member."""
         self.etcd_versions: Final = self.state / "etcd-versions.json"
-        """The versions of etcd in the cluster, as this node last knew them."""
+        """The last known etcd versions in the cluster."""
         self.read_position: Final = self.state / "read.json"
-        """The position up to which this node has read the database."""
+        """The position up to which this node has read the store."""
         self.store: Final = self.state / "store"
-        """The folder for the data of database members, with one folder for each member."""
+        """The parent of the etcd members' data directories."""
         self.replica_keys: Final = (self.run / "postgresql", self.run / "redis")
-        """The folders in which databases get their keys. Each start of a server writes them again."""
+        """The directories with the keys of PostgreSQL and Redis servers. Each server start rewrites them."""
         self.holdings: Final = self.run / "holdings"
-        """The list of the processes and addresses that resource hosts use. The sentinel needs this list to end them.
+        """The list of the resource hosts' processes and addresses, which the sentinel needs to kill or remove them.
 
-        The file is in memory, not on a disk, because a reboot ends everything on the list. If a disk did not respond,
-        the sentinel would wait for it and could not renew the lease.
-        """
+        The file is in memory because a reboot clears everything on the list. A hung disk would also block the
+        sentinel and keep it from renewing the lease."""
         self.lease_page: Final = self.run / "lease"
-        """The page with the end of the lease. Every resource host maps it into its memory (design §2 a)."""
+        """The shared-memory page with the lease expiry. Every resource host maps it (design §2 a)."""
         self.local_alerts: Final = self.run / "local-alerts.json"
-        """The alerts that this node sends without the cluster database, and who got them."""
+        """The alerts that this node sends without the cluster database, and who received them."""
         self.local_alerts_on_disk: Final = self.state / "local-alerts.json"
-        """The same for the time after a reboot."""
+        """A copy of `local_alerts` that survives a reboot."""
         self.boot_id: Final = self.run / "boot_id"
-        """A file that a reboot removes. The content of the file differs from boot to boot."""
+        """A file whose content is unique to this boot. A reboot removes it."""
         self.watchdog_note: Final = self.state / "watchdog-armed"
-        """A file that exists while a watchdog is armed.
-
-        This file survives a reset of the machine, so that the next start can report the reset.
-        """
+        """A marker that exists while a watchdog is armed. It survives a reset, so the next start can report the
+        reset."""
         self.sentinel_lock: Final = self.run / "sentinel.lock"
         """The lock file that ensures that a node has only one sentinel."""
         self.hand_over: Final = self.run / "hand-over.json"
-        """The state that the sentinel hands over to its next program."""
+        """The state that the sentinel hands over when it re-executes itself."""
         self.sentinel_socket: Final = self.run / "sentinel.sock"
-        """The socket at which the service connects to the sentinel."""
+        """The socket on which the sentinel listens for the daemon."""
         self.service_socket: Final = self.run / "service.sock"
-        """The socket at which local administrators connect to the service."""
+        """The socket on which the daemon listens for local administrators."""
         self.console: Final = root / "run/quorate-console"
-        """The folder with the sockets of the web console. The user that runs the console owns it."""
+        """The directory with the web console's sockets, owned by the console's user."""
         self.console_socket: Final = self.console / "console.sock"
-        """The socket at which the service passes on browsers to the web console."""
+        """The socket to which the daemon forwards browser connections."""
         self.console_service_socket: Final = self.console / "service.sock"
-        """The socket at which the web console connects to the service."""
+        """The socket on which the daemon listens for the web console."""
         self.quorum_socket: Final = self.run / "quorum.sock"
-        """The socket at which the service connects to the process that controls the quorum storage."""
+        """The socket on which the quorum storage process listens for the daemon."""
         self.holdings_socket: Final = self.run / "holdings.sock"
-        """The socket at which resource hosts connect to the sentinel."""
+        """The socket on which the sentinel listens for resource hosts."""
         self.hosts: Final = self.run / "hosts"
-        """The folder with the sockets of resource hosts, one for each host."""
+        """The directory with one socket for each resource host."""
         self.log: Final = root / "var/log/quorate"
-        """The folder with the log files of this node's processes."""
+        """The directory with the log files of this node's processes."""

@@ -1,9 +1,8 @@
-"""Rename the state folder of a machine that belongs to no cluster any more (design §3 and §8).
+"""Archive the state directory of a machine that has left its cluster (design §3 and §8).
 
-No state is deleted. If the state folder is a mount point, it cannot be renamed. The content of a mount point moves into
-a new folder inside the state folder. The identity file moves first. Without this file, the machine is not a node any
-more, even if the other files are not moved. The sentinel calls this module as its last action, so this module uses only
-Python's standard library.
+No state is deleted. A mount point cannot be renamed, so its content moves into a new subdirectory instead. The identity
+file moves first: without it the machine is no longer a node, even if the other files stay. The sentinel calls this
+module as its last action, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ ARCHIVE_PREFIX: Final = "retired-"
 
 
 def archive_state(file_paths: FilePaths, suffix: str) -> Path:
-    """Rename the state folder, and return its new path. Raises OSError.
+    """Rename the state directory and return its new path. Raises OSError.
 
     The systemd units of the cluster's resources stay blocked, because the cluster may still run them. The keys of
     replicas are removed here, because their resource hosts may have been killed.
@@ -50,7 +49,7 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
 
 
 def _free_path(folder: Path, name: str) -> Path:
-    """Return an unused path in `folder` with this name. If the name is used already, add a number to it."""
+    """Return an unused path for `name` in `folder`, with a numeric suffix if needed."""
     path, number = folder / name, 1
     while path.exists():
         number += 1
@@ -59,6 +58,6 @@ def _free_path(folder: Path, name: str) -> Path:
 
 
 def archived_states(file_paths: FilePaths) -> tuple[Path, ...]:
-    """Return the renamed state folders from the time when this machine was a node before."""
+    """Return the state directories archived from this machine's earlier memberships."""
     beside = file_paths.state.parent.glob(f"{file_paths.state.name}.{ARCHIVE_PREFIX}*")
     return tuple(sorted((*beside, *file_paths.state.glob(f"{ARCHIVE_PREFIX}*"))))

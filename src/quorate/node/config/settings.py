@@ -1,7 +1,7 @@
 """Read and write node.toml, the settings of one machine (design §8).
 
-The settings of the whole cluster are not in this file, but in the cluster database. If node.toml has several problems,
-all of them are reported together. `cluster create` and `node join` write a new file, which contains every key.
+Cluster-wide settings are in the cluster database instead. All problems of the file are reported together. `cluster
+create` and `node join` write a new file that lists every key.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ DESCRIPTIONS: Final = {
     "proxy": "HTTP proxy for webhooks, object stores, clouds and image pulls, such as http://proxy:3128. Empty: none.",
     "no_proxy": "Hosts, domains and subnets that this node reaches without the proxy, separated by commas.",
 }
-"""What a new node.toml says about each setting."""
+"""The comment that a new node.toml has for each setting."""
 
 _PORT: Final = (1, 65535)
 RANGES: Final = {
@@ -89,7 +89,7 @@ RANGES: Final = {
     "watchdog_timeout_s": (1, 300),
     "shutdown_limit_s": (0, 86_400),
 }
-"""The smallest and the largest value of each key that is a number."""
+"""The minimum and maximum of each numeric setting."""
 
 
 def load(path: Path) -> Settings:
@@ -101,7 +101,7 @@ def load(path: Path) -> Settings:
     except OSError as problem:
         unreadable = error("settings_unreadable", where=str(path), file=path, problem=problem.strerror)
         raise Refused([unreadable]) from problem
-    except (ValueError, RecursionError) as problem:  # tomllib has no error of its own for long numbers or many levels
+    except (ValueError, RecursionError) as problem:  # what tomllib raises for huge numbers or deep nesting
         raise Refused([error("settings_not_toml", where=str(path), file=path, problem=problem)]) from problem
     return check(raw, str(path))
 
@@ -149,7 +149,7 @@ def check(raw: dict[str, object], where: str) -> Settings:
 def _proxy_problems(url: str, bypass: str, where: str) -> Iterator[Problem]:
     found = re.fullmatch(r"http://([\w.~%:!$&*+,;=-]+@)?([\w.-]+|\[[0-9a-fA-F:]+\]):(\d{1,5})/?", url, re.ASCII)
     if url and (found is None or not _PORT[0] <= int(found[3]) <= _PORT[1]):
-        yield error("proxy_form", where=f"{where}: proxy")  # without the value, which can have a password
+        yield error("proxy_form", where=f"{where}: proxy")  # omit the value: it may contain a password
     for entry in bypass.replace(",", " ").split():
         try:
             ip_network(entry, strict=False)
@@ -159,7 +159,7 @@ def _proxy_problems(url: str, bypass: str, where: str) -> Iterator[Problem]:
 
 
 def password_problem(settings: Settings, path: Path, node: str) -> Problem | None:
-    """Return a warning if every user can read the password of the proxy in the file at `path`."""
+    """Return a warning if the file at `path` contains a proxy password and is world-readable."""
     with contextlib.suppress(OSError):
         if "@" in settings.proxy and path.stat().st_mode & stat.S_IROTH:
             return warning("proxy_password_readable", where=f"node.{node}", node=node, file=path)
@@ -167,10 +167,7 @@ def password_problem(settings: Settings, path: Path, node: str) -> Problem | Non
 
 
 def settings_text(chosen: Mapping[str, int | str | float | bool]) -> str:
-    """Return the text of node.toml. The keys in `chosen` are set.
-
-    All other keys are commented out, with their defaults.
-    """
+    """Render node.toml with the keys in `chosen` set, and all others commented out with their defaults."""
     lines = [
         "# Settings of this node only. The settings of the cluster are in the cluster database.",
         "# A key that is commented out has its default value. The node does not start with unknown keys.",

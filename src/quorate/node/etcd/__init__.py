@@ -1,1 +1,1 @@
-"""Code that starts, checks and rebuilds this node's member of etcd, and that changes the votes."""
+"""Start, monitor and rebuild this node's etcd member, and change the set of voters."""

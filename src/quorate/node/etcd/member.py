@@ -1,10 +1,9 @@
-"""Start this node's member of the database, and make it a voter (design §3).
+"""Start this node's etcd member and promote it to a voter (design §3).
 
-A node that joins can run groups before it has a member of its own. The node gets its member and its vote in the
-background. The new member is added as a learner, which has no vote, and the node's vote is recorded as pending. Rule 4
-(design §4) then counts both with and without this vote. When the learner has all data, it is promoted and recorded as a
-voter. Each of these steps is repeated until it has succeeded. A former service may already have done some of these
-steps.
+A joining node can run groups before it has a member; it gets the member and its vote in the background. The member is
+added as a learner and the node's vote is recorded as pending. Rule 4 (design §4) then counts both with and without this
+vote. When the learner has caught up, it is promoted and recorded as a voter. Each step is retried until it succeeds,
+and a previous daemon may already have done some of them.
 """
 
 from __future__ import annotations
@@ -38,29 +37,26 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import EndProcess, RunProcess
 
 STEP_PAUSE_S = 0.2
-"""Seconds between two steps on the way to a vote.
+"""Seconds between the steps that add and promote a member.
 
-A learner needs about that long to get all data. etcd changes its members only after all voters have been connected for
-5 s.
-"""
+A learner needs about that long to catch up. etcd changes its membership only after all voters have been connected
+for 5 s."""
 
 EAGER_CHECKS = 10
 SELDOM_EVERY = 30
-"""A node that gets no vote checks `EAGER_CHECKS` times after each change that matters, and then only in one of so
-many steps. Each check is an entry in the log of all members."""
+"""A node without a vote checks `EAGER_CHECKS` times after each relevant change, then only once in this many steps.
+Each check adds an entry to every member's Raft log."""
 
 ARCHIVED_KEPT = 3
-"""How many data folders of removed members are kept. Each folder may be as large as the whole database."""
+"""How many data directories of removed members are kept. Each may be as large as the whole store."""
 
 MAX_MISSED = 4
-"""Number of times in a row that the member must be missing in etcd's list until it counts as removed.
-
-If the member is missing only a few times, etcd may still be adding it.
-"""
+"""How many times in a row the member must be absent from etcd's list to count as removed. Before that, etcd may
+still be adding it."""
 
 
 def member_name(node: int) -> str:
-    """Return the name of a node's database member."""
+    """Return the name of a node's etcd member."""
     return f"node-{node}"
 
 
@@ -74,7 +70,7 @@ def member_settings(
     tls: MemberTls,
     new: bool,
 ) -> MemberSettings:
-    """Return the etcd settings for the database member of a node."""
+    """Return the settings of a node's etcd member."""
     return MemberSettings(
         name=member_name(spec.node),
         data_dir=data_dir,
@@ -90,12 +86,12 @@ def member_settings(
 
 
 def etcd_binary(setting: str) -> Path:
-    """Return the path of etcd from node.toml. If node.toml names no path, search for etcd. Raises EtcdMissing."""
+    """Return the etcd path set in node.toml, or else search for the binary. Raises EtcdMissing."""
     return Path(setting) if setting else find_binary(os.environ)
 
 
 def _number(folder: Path) -> int:
-    """Return the number at the end of an archived folder's name. Return 0 if a person renamed the folder."""
+    """Return the numeric suffix of an archived directory, or 0 if an administrator renamed it."""
     found = re.search(r"(\d+)$", folder.name)
     return int(found[1]) if found else 0
 
@@ -106,15 +102,15 @@ def archived_folders(data_dir: Path) -> list[Path]:
 
 
 def never_voted_file(data_dir: Path) -> Path:
-    """Return the path of a file that exists as long as the member has never had a vote."""
+    """Return the path of the marker that exists until the member first gets a vote."""
     return data_dir.with_name(f"{data_dir.name}.never-voted")
 
 
 def archive_folder(data_dir: Path, never_voted: Path) -> str:
-    """Archive the data folder of a removed member, and return a text that says what was done with the folder.
+    """Archive a removed member's data directory, and return a log message that says what was done.
 
-    The last `ARCHIVED_KEPT` folders of members that voted are kept. A member that never voted has no data that other
-    members lack. So the folder of such a member is deleted, together with the file `never_voted`.
+    The last `ARCHIVED_KEPT` directories of voters are kept. A member that never voted has no unique data, so its
+    directory is deleted, together with the `never_voted` marker.
     """
     if never_voted.exists():
         shutil.rmtree(data_dir)
@@ -129,7 +125,7 @@ def archive_folder(data_dir: Path, never_voted: Path) -> str:
 
 
 class LocalMember:
-    """Starts this node's database member, and gets a vote for this node."""
+    """Starts this node's etcd member and obtains a vote for it."""
 
     def __init__(
         self,
@@ -138,10 +134,10 @@ class LocalMember:
         may_start: Callable[[], Awaitable[bool]],
         on_archived: Callable[[], None],
     ) -> None:
-        """Prepare the member.
+        """Store the callbacks.
 
-        `may_start` returns False if the data on the disk forbid a start. `on_archived` is called when the folder of a
-        removed member has been archived.
+        `may_start` returns False if the data on disk forbids a start. `on_archived` is called after a removed member's
+        directory has been archived.
         """
         self._context = context
         self._view = context.view
@@ -156,17 +152,17 @@ class LocalMember:
         self._is_abandoned = context.replica.abandoned
         self._missed = 0
         self._ended = False
-        """True after the sentinel got the order not to start the removed member again."""
+        """True once the sentinel has been told not to restart the removed member."""
         self._marked_member = 0
-        """The ID of the learner for which this service has recorded the vote as pending; 0 if there is none."""
+        """The ID of the learner whose vote this daemon has recorded as pending, or 0."""
 
     @property
     def data_dir(self) -> Path:
-        """Return the folder with the member's data."""
+        """The member's data directory."""
         return self._file_paths.store / member_name(self._identity.node)
 
     async def start(self) -> None:
-        """Start the member when the sentinel has reported which processes run, unless its data forbid that."""
+        """Wait for the sentinel's process report, then start the member unless its data forbids that."""
         while not self._context.processes:
             await self._context.stepped()
         if self._is_abandoned:
@@ -192,7 +188,7 @@ class LocalMember:
         return True
 
     async def start_empty(self, members: tuple[Member, ...]) -> None:
-        """Archive the member's data, and start it with the same id. Only safe for a learner, or one of two voters."""
+        """Archive the member's data and restart it with the same ID. Only safe for a learner, or one of two voters."""
         self._context.send_to_sentinel(EndProcess("etcd"))
         await asyncio.sleep(STEP_PAUSE_S)  # the sentinel may just have started it again
         while "etcd" in self._context.processes:
@@ -223,7 +219,7 @@ class LocalMember:
         )
 
     async def run(self) -> None:
-        """Get a vote for this node whenever the node has none and should have one. Never returns."""
+        """Obtain a vote whenever this node lacks one and should have one. Never returns."""
         message, inputs, idle_steps, is_under_way = "", self._inputs(), 0, False
         while True:
             idle_steps = 0 if is_under_way or inputs != self._inputs() else idle_steps + 1
@@ -240,7 +236,7 @@ class LocalMember:
                 if waiting and waiting != message:
                     log.info("database member", detail=waiting)
                 message = waiting
-            # No change of the database tells when etcd accepts the next step, so no step of the service is awaited.
+            # No store change signals that etcd will accept the next step, so poll instead of waiting for a daemon step.
             await (asyncio.sleep if is_under_way else self._context.rest)(STEP_PAUSE_S)
 
     def _is_place_free(self) -> bool:
@@ -255,14 +251,14 @@ class LocalMember:
         )
 
     def _inputs(self) -> object:
-        """Return what must change before this node asks for the members again. A failover frees no vote."""
+        """Return the state that must change before the member list is queried again. A failover frees no vote."""
         view = self._view
         return (
             view.position if self._is_place_free() else (view.authority.voters, view.node_intent(self._identity.node))
         )
 
     async def _advance(self, known: Known[NodeSpec]) -> str:
-        """Do the next step on the way to this node's vote. Return why there is nothing to do, or ""."""
+        """Take the next step toward this node's vote. Return why there is nothing to do, or ""."""
         spec = known.record
         members = await self._etcd_client.members(timeout_s=self._etcd_client.brief_s)
         url = f"https://{self._peer(spec)}"
@@ -293,20 +289,21 @@ class LocalMember:
             return ""
         if mine.isLearner:
             if not (self.data_dir / "member" / "wal").exists():
-                # A new member refuses to start with an outdated list of members. Another member may have been removed
-                # since the last start.
+                # A new member refuses to start with an outdated member list, and a member may have been removed since
+                # the last start.
                 self._start(spec, self._initial(spec, members), new=False)
             elif await self._has_other_id(mine):
                 await in_thread(write_file, self._never_voted, b"")
                 await self.start_empty(members)
                 return "the new database member had taken the id of a removed one, and starts again"
             if not spec.vote_pending or self._marked_member != mine.id:
-                # The coordinator may be clearing the mark of a former member. A new revision makes that fail.
+                # The coordinator may be clearing a previous member's pending vote. A new revision makes that write
+                # fail.
                 if await self._record(known, replace(spec, vote_pending=True)):
                     self._marked_member = mine.id
                 return ""
             await in_thread(self._never_voted.unlink, missing_ok=True)
-            await in_thread(flush_folder, self._never_voted.parent)  # with this file, a voter's data would be deleted
+            await in_thread(flush_folder, self._never_voted.parent)  # a stale marker would get a voter's data deleted
             await self._etcd_client.promote_member(mine.id)
             log.info("database member", detail="the database member has all data now, and votes")
             return ""
@@ -319,9 +316,9 @@ class LocalMember:
         return False
 
     async def _withdraw_rebuild_request(self) -> None:
-        """Withdraw the request to rebuild the member, because the old member is removed and its folder archived.
+        """Withdraw the rebuild request once the old member is removed and its directory archived.
 
-        After that, this node gets a new member, like every other node that has none.
+        The node then gets a new member like any other node without one.
         """
         known = self._view.node_intents.get(self._identity.node)
         if known is not None and known.record.rebuild:
@@ -330,9 +327,9 @@ class LocalMember:
             await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(renewed))])
 
     async def _archive_folder(self) -> str:
-        """Archive the folder of a member that was removed from etcd. The folder is never used again (design §3)."""
+        """Archive the directory of a member that was removed from etcd. It is never reused (design §3)."""
         if "etcd" in self._context.processes or not self._ended:
-            # Without this order, the sentinel would start even an ended member again, with a new folder.
+            # Otherwise the sentinel would restart the member after it exits, with a new directory.
             self._context.send_to_sentinel(EndProcess("etcd"))
             self._ended = True
             return "this node's database member was removed from the cluster, so its process is ended"

@@ -1,9 +1,8 @@
-"""Prevent a database member with an older disk from voting, and remember the log positions of the other members.
+"""Keep an etcd member with a rolled-back disk from voting, and remember the other members' log positions.
 
-`core.quorum.member_age` decides if a member may run. This module reads the last log position of this node's member from
-the disk, and reports it to the sentinel. The sentinel sends this log position in heartbeats. This module also stores
-the log positions that other nodes report in heartbeats. After a loss of power of all nodes, only the stored log
-positions can show that a disk is older.
+`core.quorum.member_age` decides whether a member may run. This module reads the member's last log position from disk
+and reports it to the sentinel, which sends it in heartbeats. It also saves the positions from other nodes' heartbeats.
+After all nodes lose power, only the saved positions can reveal an outdated disk.
 """
 
 from __future__ import annotations
@@ -44,33 +43,28 @@ CHECK_INTERVAL_S: Final = 0.2
 SAVE_S: Final = 1.0
 """Seconds between two writes of the members' log positions to the disk."""
 COMPARE_LIMIT_S: Final = 10.0
-"""Seconds that the start of the member waits for a comparison with the database.
-
-After that time, the member is started, and its data are compared later.
-"""
+"""How long the member's start waits for a comparison with the store. After that, it starts and is compared later."""
 
 
 class BlockedMember(Value, frozen=True, kw_only=True):
-    """Stores why a database member must not run until a person has decided, even after a restart of the node."""
+    """Why an etcd member must not run until an administrator has decided. Survives a restart of the node."""
 
     ahead_of: tuple[int, ...] = ()
     differs: str = ""
-    """How the member's data differ from those of other members.
-
-    Empty if the member must not run because its disk has changes that the database lacks.
-    """
+    """How the member's data differs from the other members'. Empty if it is blocked because its disk has changes
+    that the store lacks."""
 
 
 class MemberAge:
-    """Decides if this node's database member may run with the data on its disk."""
+    """Decides whether this node's etcd member may run with the data on its disk."""
 
     def __init__(
         self, context: NodeContext, is_ahead: Callable[[], Awaitable[bool]], is_listed: Callable[[str], Awaitable[bool]]
     ) -> None:
-        """Prepare the comparison.
+        """Load the saved log positions.
 
-        `is_ahead` returns True if the database lacks changes that this node had read. `is_listed` returns True if etcd
-        has a member with that id. Both functions may raise StoreError.
+        `is_ahead` returns True if the store lacks changes that this node has read. `is_listed` returns True if etcd has
+        a member with that ID. Both may raise StoreError.
         """
         self._context = context
         self._node = context.node
@@ -87,29 +81,27 @@ class MemberAge:
         self._last_progress: MemberLog | None = None
         self._led = False
         self._removals = 0
-        """How often the member was removed. What was found out before a removal says nothing about the new member."""
+        """How often the member was removed. Results from before a removal do not apply to the new member."""
         self._compared = False
-        """True if the database has been compared with what this node had read before.
-
-        Only a database that works without this node's member can be compared.
-        """
+        """True once the store has been compared with what this node had read. That requires a store that works
+        without this node's member."""
         self._seen = load_seen(seen_file)
         """The last known log position of every node's member, also of this node's own."""
         self._saved = dict(self._seen)
 
     @property
     def own_log(self) -> MemberLog | None:
-        """The log of this node's member, if its data can be used."""
+        """The log position of this node's member, or None if its data is unusable."""
         return None if self.is_damaged else self._own
 
     @property
     def is_damaged(self) -> bool:
-        """True if the member's files are broken, or have wrong values."""
+        """True if the member's files are corrupt, or its data differs from the other members'."""
         return bool(self.damage) or isinstance(self.stopped, DifferentData)
 
     @property
     def needs_rebuild(self) -> bool:
-        """True if the member cannot run, and has no changes that a person must look at first."""
+        """True if the member cannot run, and has no changes that an administrator must review first."""
         return not isinstance(self.stopped, LogAhead) and (self.is_damaged or self.stopped is not None)
 
     def seen_of(self, node: int) -> MemberLog | None:
@@ -117,7 +109,7 @@ class MemberAge:
         return self._seen.get(node)
 
     def damaged(self, what: str) -> None:
-        """Note that the member cannot start with its files. Other nodes must not take them for the newest data."""
+        """Record that the member's files are corrupt, so that other nodes do not take them for the newest data."""
         self.damage = what
         self._context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
 
@@ -143,7 +135,7 @@ class MemberAge:
             return False
         if self._own is None or not self._other_voters():
             self._compared = True
-            return True  # a new member has nothing to lose; a sole voter has nobody to ask
+            return True  # a new member has nothing to lose; a sole voter has no peer to query
         lost_entries = lacks_own_entries(self._own, self._seen.get(self._node), self._node)
         if lost_entries is not None:
             await self._block_member(lost_entries)
@@ -173,8 +165,7 @@ class MemberAge:
                     logged = logged or bool(running or refused_by)
                     await self._context.stepped()
                 case _ if self._has_to_compare(heard) and boot_time_s() - began_s < COMPARE_LIMIT_S:
-                    # If the other members have written more entries than they had lost, the numbers of log entries do
-                    # not show the loss.
+                    # Entry counts hide the loss if the other members have since written more entries than they lost.
                     await self._compare()
                     if self.stopped is not None or self._compared:
                         return self.stopped is None
@@ -192,19 +183,18 @@ class MemberAge:
         return len(self._other_voters()) + 1 + self._context.quorum_spec.votes
 
     def _has_to_compare(self, heard: Collection[Heard]) -> bool:
-        """Return True if this node's stopped member must be compared with a database that works without it.
+        """Return True if this node's stopped member must be compared with a store that works without it.
 
-        A member that has already been compared starts again without delay, unless the other nodes prove that they do
-        not need it.
+        A member that was already compared restarts immediately, unless the other nodes prove that they do not need it.
         """
         return works_without(heard, self._voters()) or (
             not self._compared and works_while_stopped(heard, self._voters())
         )
 
     async def _compare(self) -> None:
-        """Keep the member from running if its disk does not match the present state of the database.
+        """Block the member if its disk does not match the store.
 
-        If the database does not answer, the next call tries again.
+        If the store does not respond, the next call retries.
         """
         removals = self._removals
         try:
@@ -217,10 +207,10 @@ class MemberAge:
             await self._block_member(LogAhead(()) if ahead else OlderLog(()))
 
     def looked(self, member: int, last_entry: int, *, led: bool) -> None:
-        """Note the log position of the running member, and if the member has a leader.
+        """Record the running member's log position, and whether it has a leader.
 
-        The sentinel gets each log position one call later. By then the log entry is certainly on the disk: a member
-        counts an entry a moment before it has written the entry.
+        The sentinel gets each position one call later, when the entry is certainly on disk: etcd counts an entry
+        shortly before writing it.
         """
         before, self._last_progress = self._last_progress, MemberLog(f"{member:x}", last_entry)
         self._led, self.damage = led, ""
@@ -230,13 +220,13 @@ class MemberAge:
             self._context.send_to_sentinel(MemberProgress(before, in_use=True, led=led))
 
     def ended(self) -> None:
-        """Report to the sentinel that the member's process has ended."""
+        """Report to the sentinel that the member's process has exited."""
         if self._last_progress is not None:
             self._last_progress, self._led = None, False
             self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
 
     def problem(self) -> str:
-        """Return what is wrong with the disk of the member, as text for people. Return "" if nothing is wrong."""
+        """Describe what is wrong with the member's disk, or return "" if nothing is."""
         match self.stopped:
             case None:
                 return ""
@@ -265,7 +255,7 @@ class MemberAge:
                 )
 
     def member_removed(self) -> None:
-        """Forget the former member, because it was removed from etcd and its folder was archived."""
+        """Forget the previous member, after it was removed from etcd and its directory archived."""
         self._removals += 1
         self.damage = ""
         self._blocked_file.unlink(missing_ok=True)
@@ -274,7 +264,7 @@ class MemberAge:
         self._context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
 
     async def run(self) -> None:
-        """Check again and again if the member may run, and store the log positions of all members. Never returns."""
+        """Periodically check whether the member may run, and save all members' log positions. Never returns."""
         save_at_s = 0.0
         while True:
             await self._context.rest(CHECK_INTERVAL_S)
@@ -288,11 +278,11 @@ class MemberAge:
         self._saved = dict(self._seen)
         try:
             await in_thread(write_file, self._seen_file, seen_logs.encode(self._saved))
-        except OSError as problem:  # a full disk must not end the service
+        except OSError as problem:  # a full disk must not crash the daemon
             log.warning("database member", detail=f"{self._seen_file} cannot be written: {problem}")
 
     async def check(self) -> None:
-        """Note the log positions in heartbeats. Stop this node's member if it must not run with its data."""
+        """Record the log positions from heartbeats. Stop this node's member if it must not run with its data."""
         report = self._context.report
         if report is None:
             return
@@ -313,23 +303,19 @@ class MemberAge:
             self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _has_leader(self) -> bool:
-        """Ask the member now: since its last answer, it may have elected a leader that needs it."""
+        """Query the member now: since its last response, it may have elected a leader that needs it."""
         try:
             return bool((await self._context.etcd_client.status(self._context.own_member_url())).leader)
         except EtcdError:
             return self._led
 
     async def differs(self, what: str) -> None:
-        """Stop the running member, because its data differ from the data on which a majority of members agrees."""
+        """Stop and block the running member, because its data differs from the majority's."""
         await self._block_member(DifferentData(what))
         self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _block_member(self, found: OlderLog | LogAhead | DifferentData) -> None:
-        """Keep this node's member from running.
-
-        The reason is stored on the disk. Only an older disk is not stored as a reason, because the next start detects
-        it again.
-        """
+        """Block this node's member and persist the reason, except for an outdated disk: the next start detects that."""
         self.stopped, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
         log.warning("database member", detail=f"the database member does not run: {self.problem()}")
@@ -343,20 +329,17 @@ class MemberAge:
                     pass
             if removals != self._removals:
                 self._blocked_file.unlink(missing_ok=True)
-        except OSError as problem:  # a full disk must not end the service
+        except OSError as problem:  # a full disk must not crash the daemon
             log.warning("database member", detail=f"{self._blocked_file} cannot be written: {problem}")
 
 
 def blocked_member_file(data_dir: Path) -> Path:
-    """Return the path of the file that says why a member must not run.
-
-    The file lies beside the member's data folder. If the file does not exist, the member may run.
-    """
+    """Return the path of the file that says why a member must not run. Without this file, it may run."""
     return data_dir.with_name(f"{data_dir.name}.kept-down")
 
 
 def load_blocked_reason(path: Path) -> LogAhead | DifferentData | None:
-    """Return why a former service kept the member from running. Return None if the member may run."""
+    """Return why a previous daemon blocked the member, or None if it may run."""
     try:
         found = decode(path.read_bytes(), BlockedMember, str(path))
     except FileNotFoundError:
@@ -367,7 +350,7 @@ def load_blocked_reason(path: Path) -> LogAhead | DifferentData | None:
 
 
 def load_seen(path: Path) -> dict[int, MemberLog]:
-    """Return the last known log position of every node's member. Return nothing if the file is missing or damaged."""
+    """Return the last known log position of each node's member; empty if the file is missing or corrupt."""
     try:
         return seen_logs.decode(path.read_bytes())
     except (OSError, ValueError):

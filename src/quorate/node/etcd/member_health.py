@@ -1,13 +1,12 @@
-"""Check this node's database member, and report to the cluster if it does not work (decision 0077).
+"""Monitor this node's etcd member, and report to the cluster if it fails (decision 0077).
 
-The database goes on while one member fails, so this node can write its report through the other members. The report is
-guarded by this node's membership and by the former report (rule 14), and is written only if it changes.
+The store survives the failure of one member, so this node can write its report through the others. The report is
+guarded by this node's membership and by the previous report (rule 14), and is written only when it changes.
 
-If a member was started while this service runs, the member is not trusted until its data were compared. etcd does not
-notice if a value on its disk has changed. Until the data were compared, this node asks the other members first, if it
-hears another node.
+etcd does not notice a changed value on its disk. So a member that started while this daemon runs is not trusted until
+its data has been compared. Until then, this node queries the other members first, if it hears another node.
 
-`control.queries.status` and `control.nodes.rebuild_member` use the reports about members.
+`control.queries.status` and `control.nodes.rebuild_member` use the reports.
 """
 
 from __future__ import annotations
@@ -46,19 +45,19 @@ from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
 QUIET_INTERVAL_S: Final = 5.0
-"""Seconds between two questions to a working member while the database does not change, and all nodes are heard."""
+"""Seconds between status requests to a healthy member while the store is idle and all nodes are reachable."""
 MEASURE_INTERVAL_S: Final = 30.0
 """Seconds between two measurements of the member's disk."""
 COMPARE_INTERVAL_S: Final = 900.0
 COMPARE_SOON_S: Final = 10.0
-"""Seconds until the data of members are compared again, if no comparison was possible or if the data differed."""
+"""Seconds until the members' data is compared again, after a comparison was impossible or found a difference."""
 FRESH_S: Final = 2.0
-"""If the member's process is at most this many seconds older than the service, both were started together."""
+"""A member process at most this many seconds older than the daemon counts as started together with it."""
 TAIL_BYTES: Final = 64 << 10
 
 
 class MemberHealthTask:
-    """Checks this node's database member, and reports if the member does not work."""
+    """Monitors this node's etcd member and reports its failures."""
 
     def __init__(
         self,
@@ -71,10 +70,7 @@ class MemberHealthTask:
         *,
         full_disks: Callable[[], tuple[FullDisk, ...]] = tuple,
     ) -> None:
-        """Prepare the checks of the member.
-
-        `lost_changes` returns a problem if this node has read changes that the database lacks now.
-        """
+        """Set up the checks. `lost_changes` returns a problem if the store lacks changes that this node has read."""
         self._context = context
         self._view = context.view
         self._store = context.store
@@ -89,10 +85,10 @@ class MemberHealthTask:
         self._health = MemberHealth()
         self._measure_at = 0.0
         self._answers: tuple[int, ...] = ()
-        """The revisions of the replica at the member's last two answers, if nothing went wrong since then."""
+        """The cache revisions at the member's last two responses, if nothing has failed since."""
         self._answered_at = 0.0
         self.trusted = True
-        """True if the member's data were compared since its start, or if it already ran before this service started."""
+        """True if the member's data has been compared since it started, or if it ran before this daemon started."""
         self._pid = 0
         self._began_s = now()
         self._compare_at = self._began_s + COMPARE_SOON_S
@@ -102,22 +98,19 @@ class MemberHealthTask:
         self._old_log_bytes: int | None = None
         """The size of the log at the first check, or when the member last worked. Earlier lines explain no failure."""
         self._silent_from: int | None = None
-        """The size of etcd's log file when the member stopped answering. One crash does not prove damage."""
+        """The size of etcd's log file when the member stopped responding. One crash does not prove corruption."""
 
     async def run(self) -> None:
-        """Check this node's database member every `CHECK_INTERVAL_S`."""
+        """Check this node's etcd member every `CHECK_INTERVAL_S`."""
         while True:
             await self._context.rest(CHECK_INTERVAL_S)
             try:
                 await self.check()
             except StoreError:
-                continue  # other parts report problems of the database; the next check writes the report
+                continue  # store problems are reported elsewhere; the next check writes the report
 
     async def check(self) -> None:
-        """Check this node's database member, and write the report about it if the report has changed.
-
-        Raises StoreError.
-        """
+        """Check this node's etcd member, and write its report if that has changed. Raises StoreError."""
         endpoint = self._context.own_member_url()
         await self._ports.check()
         if self._old_log_bytes is None:
@@ -150,7 +143,7 @@ class MemberHealthTask:
                 self._health.looked(self._now(), answered=False)
                 await self._look_for_damage()
             except EtcdError:
-                self._health.looked(self._now(), answered=True)  # the member refuses, for example without a leader
+                self._health.looked(self._now(), answered=True)  # an error response, for example no leader
         fails = self._health.fails(self._now()) or bool(self._differs)
         await self._write_report(bool(self._ports.port) or (bool(endpoint) and fails))
 
@@ -167,7 +160,7 @@ class MemberHealthTask:
             self._age.damaged(damage)
 
     async def _check_learner(self, endpoint: str) -> None:
-        """Note if the member that waits for its vote answers. Otherwise the status would promise this vote for ever."""
+        """Record whether the learner responds. Otherwise the status would show its vote as pending forever."""
         try:
             await self._etcd_client.status(endpoint)
         except EtcdError as problem:
@@ -176,9 +169,9 @@ class MemberHealthTask:
             self._health.looked(self._now(), answered=True)
 
     def _is_quiet(self) -> bool:
-        """Return True if the member would give the same answer as before, as far as this node can see.
+        """Return True if the member's status cannot have changed, as far as this node can tell.
 
-        The other nodes learn the member's log position only with its second answer (`MemberAge.looked`).
+        The other nodes learn the member's log position only with its second response (`MemberAge.looked`).
         """
         context, revision = self._context, self._view.position.revision
         return (
@@ -189,7 +182,7 @@ class MemberHealthTask:
         )
 
     def process(self, pid: int) -> None:
-        """Note the process id of the member, as the sentinel reports it. The id is 0 if the member does not run."""
+        """Record the member's PID as reported by the sentinel; 0 if it is not running."""
         if pid != self._pid:
             self._answers = ()
         if pid == 0:
@@ -203,9 +196,9 @@ class MemberHealthTask:
             self._trust(False)
 
     def problem(self) -> Problem | None:
-        """Return that the member's data differ from those of others, if the database does not say so.
+        """Return a problem if the member's data differs from the others' and the store does not show that yet.
 
-        A node whose member has other data may never be admitted. Then it cannot write its report.
+        A node whose member has different data may never be admitted, and then cannot write its report.
         """
         known, name = self._view.store_member_fact(self._node), self._context.own_spec().name
         if not self._disagrees or (known is not None and known.data_difference):
@@ -248,7 +241,7 @@ class MemberHealthTask:
     async def _write_report(self, fails: bool) -> None:
         member, known = self._view.authority.up().get(self._node), self._view.store_members.get(self._node)
         if member is None or not self._context.is_up():
-            return  # a copy of the machine must not report for the node
+            return  # a cloned machine must not report for the node
         port = self._ports.port
         if port:
             detail = port_words(port, self._ports.program)
@@ -274,7 +267,7 @@ class MemberHealthTask:
         if known is not None and known.record == fact:
             return
         if known is None and fact == MemberFact(node=fact.node, incarnation=fact.incarnation):
-            return  # there is nothing to report, and no former report to correct
+            return  # nothing to report, and no previous report to correct
         key = keys.fact(self._node, "store")
         guards: list[Guard] = [
             Unchanged(keys.member(self._node), member.revision),
@@ -309,7 +302,7 @@ def election_ms_of(pid: int) -> int:
 
 
 def _age_s(pid: int, now: float) -> float:
-    """Return how many seconds a process has run, by the boot-time clock. Return 0 if the process has ended."""
+    """Return a process's age in seconds by the boot-time clock, or 0 if it has exited."""
     try:
         return now - start_time_ticks(pid) / os.sysconf("SC_CLK_TCK")
     except OSError:

@@ -1,8 +1,7 @@
-"""Rebuild this node's database member automatically, if it is damaged or has an older disk (decisions 0130, 0281).
+"""Automatically rebuild this node's etcd member if it is corrupt or has an outdated disk (decisions 0130, 0281).
 
-Such a member has no data that the other members lack. So if all other voters are up and have the same
-data, no operator needs to check the data first. In every other case, an operator must rebuild the member with `quorate
-node rebuild-member`.
+Such a member has no unique data. So if all other voters are up and have the same data, no operator needs to review it
+first. In every other case, an operator must run `quorate node rebuild-member`.
 """
 
 from __future__ import annotations
@@ -28,14 +27,14 @@ if TYPE_CHECKING:
 CHECK_INTERVAL_S: Final = 1.0
 LISTED_LIMIT_S: Final = 5.0
 DAMAGE_PAUSE_S: Final = 3600.0
-"""A member that is damaged again within this time stays down until then: its disk is probably broken."""
+"""A member that is corrupt again within this time is not rebuilt until it has passed: its disk is probably broken."""
 
 
 class MemberRebuild:
-    """Rebuilds this node's database member automatically if its data cannot be used."""
+    """Automatically rebuilds this node's etcd member if its data is unusable."""
 
     def __init__(self, context: NodeContext, age: MemberAge, api: Context, member: LocalMember) -> None:
-        """Prepare the rebuild. `api` gives commands access to this node."""
+        """Set up the task. `api` is the context in which it runs commands."""
         self._context = context
         self._api = api
         self._view = context.view
@@ -45,13 +44,13 @@ class MemberRebuild:
         self._pauses_until = 0.0
 
     async def run(self) -> None:
-        """Check once a second if the member must be rebuilt. Never returns."""
+        """Check once a second whether the member must be rebuilt. Never returns."""
         while True:
             await self._context.rest(CHECK_INTERVAL_S)
             await self.check(boot_time_s())
 
     async def check(self, now: float) -> None:
-        """Begin a rebuild if it is needed and safe."""
+        """Start a rebuild if it is needed and safe."""
         context, is_damaged = self._context, self._age.is_damaged
         if not self._age.needs_rebuild or (is_damaged and now < self._pauses_until):
             return
@@ -68,7 +67,7 @@ class MemberRebuild:
         return self._age.problem() or self._age.damage
 
     async def _refill_from(self, other: NodeSpec) -> bool:
-        """Start the member again without data. One voter of two cannot remove the other, but it has every change."""
+        """Restart the member empty. With two voters, one cannot remove the other, but it has every change."""
         context = self._context
         urls = {context.own_spec().peer_url, other.peer_url}
 
@@ -114,7 +113,7 @@ class MemberRebuild:
 
         The change names this node as its author.
         """
-        # The code of commands is loaded only now, in a thread, so that the service starts fast.
+        # Import the command code lazily, in a thread, so that the daemon starts fast.
         await in_thread(importlib.import_module, "quorate.control.nodes.rebuild_member")
         from quorate.control.execution import executor
         from quorate.control.nodes.rebuild_member import rebuild_member

@@ -1,4 +1,4 @@
-"""Restart this node's database member with the timings of another profile (`core.member_timings`)."""
+"""Restart this node's etcd member with the timings of another profile (`core.member_timings`)."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ CHECK_INTERVAL_S: Final = 1.0
 
 
 class MemberTimingsTask:
-    """Restarts this node's member in its turn. On the coordinator, it also records the end of the change."""
+    """Restarts this node's etcd member in its turn. On the coordinator, also records that the change is complete."""
 
     def __init__(self, context: NodeContext, member: LocalMember) -> None:
         self._context, self._view, self._member = context, context.view, member
 
     async def run(self) -> None:
-        """Check every second if something is due."""
+        """Run `step` once a second. Never returns."""
         while True:
             await self._context.rest(CHECK_INTERVAL_S)
             try:
@@ -34,7 +34,7 @@ class MemberTimingsTask:
                 log.retry("timings", detail=f"the new profile is not in force yet: {problem}")
 
     async def step(self) -> None:
-        """Do what is due. Raises StoreError."""
+        """Restart the member if it is its turn, and record a completed profile change. Raises StoreError."""
         context, view, known = self._context, self._view, self._view.cluster
         if known is None or context.report is None or not context.is_up():
             return

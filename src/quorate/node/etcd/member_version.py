@@ -1,7 +1,7 @@
-"""Report the versions of etcd, and restart this node's member with the installed one after an upgrade (decision 0246).
+"""Report etcd's versions, and restart this node's member with the installed one after an upgrade (decision 0246).
 
-The node also keeps the versions of all members in a file. A node that starts compares its etcd with this file, before
-etcd touches the data.
+The node also saves the versions of all members in a file. A starting node checks its etcd against this file before etcd
+touches the data.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ from quorate.wire.sentinel_channel import RestartProcess
 
 CHECK_INTERVAL_S: Final = 1.0
 INSTALLED_INTERVAL_S: Final = 5.0
-"""Seconds between two looks at the file of the program."""
+"""Seconds between checks of the etcd binary."""
 QUIET_INTERVAL_S: Final = 60.0
-"""Seconds between two questions to the members while all nodes run what they have installed."""
+"""Seconds between version requests to the members while all nodes run the version they have installed."""
 
 
 class MemberVersionTask:
@@ -42,12 +42,12 @@ class MemberVersionTask:
     def __init__(self, context: NodeContext, member: LocalMember) -> None:
         self._context, self._view, self._member = context, context.view, member
         self._file: tuple[Path, int, int] | None = None
-        """The program whose version is known: its path, its inode and the time of its last change."""
+        """The path, inode and ctime of the binary whose version is known."""
         self._look_at_s = self._ask_at_s = 0.0
         self._asked_pid = 0
-        """The process of the member that gave the last answer."""
+        """The PID of the member that last responded."""
         self._ended_pid = 0
-        """The process of the member that this task has told to end."""
+        """The PID of the member whose restart this task has requested."""
         self._saved = load_versions(context.file_paths.etcd_versions)
 
     @property
@@ -59,13 +59,13 @@ class MemberVersionTask:
         membership.software = replace(membership.software, etcd=report)
 
     async def run(self) -> None:
-        """Check every second if something is due."""
+        """Run `step` once a second. Never returns."""
         while True:
             await self.step(boot_time_s())
             await self._context.rest(CHECK_INTERVAL_S)
 
     async def step(self, now_s: float) -> None:
-        """Do what is due."""
+        """Refresh the versions that are due, restart the member if an upgrade requires it, and save the versions."""
         context, pid = self._context, self._context.processes.get("etcd", 0)
         if now_s >= self._look_at_s:
             self._look_at_s = now_s + INSTALLED_INTERVAL_S
@@ -82,7 +82,7 @@ class MemberVersionTask:
         await self._save()
 
     def _is_unsettled(self) -> bool:
-        """Return True if a member or the format of the data may change soon, or is not known yet."""
+        """Return True if a member's version or the data format may change soon, or is not known yet."""
         known, installed = etcd_versions(self._view), self._report.installed
         return {*known.members.values()} != {installed} or numbers(known.data) != numbers(installed)[:2]
 
@@ -113,7 +113,7 @@ class MemberVersionTask:
                         self._tell(replace(self._report, of_quorum_resource=version))
 
     async def _restart(self, pid: int) -> None:
-        """Restart the member with the installed version, or end the wait for that. No other node upgrades meanwhile."""
+        """Restart the member with the installed version, or cancel the restart. No other node upgrades meanwhile."""
         context, view, report = self._context, self._view, self._report
         has_member = bool(context.own_member_url())
         if self._file is None or (has_member and (pid != self._asked_pid or pid == self._ended_pid)):
@@ -138,7 +138,7 @@ class MemberVersionTask:
             self._tell(replace(report, restarts=False))
 
     async def _do_others_answer(self) -> bool:
-        """Ask the other members now. The database says only after 8 s that one of them fails."""
+        """Query the other members directly. The store shows a member's failure only after 8 s."""
         try:
             urls = self._context.other_member_urls().values()
             return all([(await self._context.etcd_client.status(url)).leader for url in urls])
@@ -147,6 +147,6 @@ class MemberVersionTask:
 
     async def _save(self) -> None:
         if self._context.is_up() and (known := etcd_versions(self._view)) != self._saved and known.data:
-            with contextlib.suppress(OSError):  # other parts report a full disk
+            with contextlib.suppress(OSError):  # a full disk is reported elsewhere
                 await in_thread(write_file, self._context.file_paths.etcd_versions, encode(known))
                 self._saved = known

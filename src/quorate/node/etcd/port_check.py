@@ -1,7 +1,7 @@
-"""Find another program that uses a port of this node's database member, so that the member cannot start.
+"""Detect another program that occupies a port of this node's etcd member and keeps it from starting.
 
-The ports are checked while the member should run but does not. A program on these ports may be the member itself, if it
-has started a moment ago. So the result of a check counts only if two checks in a row agree.
+The ports are checked while the member should run but does not. The listener may be the member itself if it has just
+started, so a result counts only if two consecutive checks agree.
 """
 
 from __future__ import annotations
@@ -12,18 +12,18 @@ from quorate.runtime.threads import in_thread
 
 
 class PortCheck:
-    """Checks if another program uses a port of this node's database member."""
+    """Detects another program on a port of this node's etcd member."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._last = (0, 0, "")
         self.port = 0
-        """The TCP port of the member that another program uses. 0 if no other program uses a port of the member."""
+        """The member's TCP port that another program occupies, or 0."""
         self.program = ""
-        """The name of the program that uses a port of the member."""
+        """The name of the program that occupies the port."""
 
     async def check(self) -> None:
-        """Check once if another program uses a port of the member."""
+        """Check the member's ports once, and update `port` and `program`."""
         processes = self._context.processes
         process = processes.get("etcd", 0) if processes else -1  # -1: the sentinel has not reported yet
         is_missing = not process and ((own := self._context.own_spec()).votes or own.vote_pending)

@@ -1,7 +1,7 @@
-"""Check that this machine has an etcd, and that its release cannot lose or damage a cluster's data.
+"""Check that this machine has etcd, in a release that cannot lose or corrupt a cluster's data.
 
-The release is checked before a machine becomes a node or a witness host, and before a node or witness host starts. A
-restarted service does not check the release of etcd, because the node's lease is running out meanwhile (decision 0024).
+The check runs before a machine becomes a node or witness host, and before either starts. A restarted daemon skips it,
+because the node's lease is running out meanwhile (decision 0024).
 """
 
 from __future__ import annotations
@@ -26,26 +26,24 @@ ACCEPTED_RELEASES: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.
 """The releases that `check_version` accepts, in words."""
 
 ANSWER_LIMIT_S: Final = 30.0
-"""Seconds to wait until etcd has printed its version.
-
-etcd needs about 15 ms to print its version, but much longer while a machine starts everything at once.
-"""
+"""The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""
 
 
 UNTESTED_ENVIRONMENT: Final = "QUORATE_ALLOW_UNTESTED_ETCD"
 VERSION_ENVIRONMENT: Final = "QUORATE_INSTALLED_ETCD"
-"""`quorate node run` tells the service the version that it has checked: the flags of the first start depend on it."""
+"""The variable in which `quorate node run` passes the checked version to the daemon. The flags of the first start
+depend on it."""
 
 
 class CheckedEtcd(LocalValue):
-    """The version of this machine's etcd, and why it must not be used. The version is empty if it is not known."""
+    """The version of this machine's etcd (empty if unknown), and the problems that forbid its use."""
 
     version: str = ""
     problems: tuple[Problem, ...] = ()
 
 
 def missing_etcd(named: str) -> Problem | None:
-    """Return a problem if this machine has no etcd. `named` is the setting `etcd` of node.toml."""
+    """Return a problem if this machine has no etcd. `named` is the `etcd` setting of node.toml."""
     if named:
         return None if os.access(named, os.X_OK) else error("etcd_not_executable", where=named, file=named)
     try:
@@ -57,7 +55,7 @@ def missing_etcd(named: str) -> Problem | None:
 
 
 def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEtcd:
-    """Check that this machine has an etcd, that only root can change it, and that its release is accepted."""
+    """Check that etcd is installed, is writable only by root, and is an accepted release."""
     if (missing := missing_etcd(settings.etcd)) is not None:
         return CheckedEtcd(problems=() if may_be_missing else (missing,))
     binary = settings.etcd or str(find_binary(os.environ))
@@ -70,7 +68,7 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEt
     except OSError:
         return CheckedEtcd(problems=(error("etcd_not_executable", where=binary, file=binary),))
     if ended.status is None:
-        return CheckedEtcd()  # the machine is too busy to answer, which must not keep a node from starting
+        return CheckedEtcd()  # a machine too busy to respond must still be able to start
     text = ended.output.decode(errors="replace")
     if version := parse_version(text):
         why = check_version(version, untested=settings.allow_untested_etcd)
@@ -81,14 +79,14 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEt
 
 
 def check_etcd_of_node(file_paths: FilePaths, settings: Settings, name: str) -> CheckedEtcd:
-    """Do `check_etcd`, and check that etcd survives the change from the versions that this node last knew."""
+    """Run `check_etcd`, and check that the step from the last known etcd versions is safe."""
     found = check_etcd(settings)
     steps = step_problems(load_versions(file_paths.etcd_versions), name, found.version)
     return CheckedEtcd(found.version, (*found.problems, *steps))
 
 
 def load_versions(path: Path) -> EtcdVersions:
-    """Return the versions that this node last knew. Return none if the file is missing or damaged."""
+    """Return the last known etcd versions; empty if the file is missing or corrupt."""
     try:
         return decode(path.read_bytes(), EtcdVersions, str(path))
     except (OSError, Damaged):
@@ -96,21 +94,21 @@ def load_versions(path: Path) -> EtcdVersions:
 
 
 def version_of(binary: Path) -> str:
-    """Return the version of an etcd; empty if it does not tell it, or if others than root can change it."""
+    """Return an etcd binary's version; empty if it reports none, or if non-root users can modify it."""
     return check_etcd(Settings(etcd=str(binary))).version
 
 
 def check_version(shown: str, *, untested: bool = False) -> str:
-    """Return the reason why this release of etcd must not be used; empty if it may be used.
+    """Return why this etcd release must not be used, or "" if it is accepted.
 
-    With `untested`, or with `UNTESTED_ENVIRONMENT`, the last of these reasons does not count:
+    `untested` or `UNTESTED_ENVIRONMENT` waives the last of these reasons:
 
-    - before 3.4.20: a leader dropped ReadIndex requests in the first moments of its term, which blocked reads;
-    - 3.4.20, and 3.5.3 and 3.5.4: a cluster of one member could acknowledge a write that a crash then lost (etcd issue
+    - before 3.4.20: a leader dropped ReadIndex requests early in its term, which blocked reads;
+    - 3.4.20, 3.5.3 and 3.5.4: a single-member cluster could acknowledge a write and lose it in a crash (etcd issue
       14370). The quorum model "disk only" has such a cluster;
     - 3.5.0 to 3.5.2: a crash under load could leave members with different data (etcd issue 13766);
-    - 3.5.5: a crash during defragmentation could also leave members with different data (etcd issue 14685);
-    - every release after 3.6: its flags and its API have not been tested.
+    - 3.5.5: so could a crash during defragmentation (etcd issue 14685);
+    - every release after 3.6: its flags and API are untested.
     """
     version = numbers(shown)
     if version < (3, 4, 20):
@@ -127,10 +125,10 @@ def check_version(shown: str, *, untested: bool = False) -> str:
 
 
 def parse_version(text: str) -> str:
-    """Return the release in the output of `etcd --version`, for example 3.4.23.
+    """Parse the release, such as 3.4.23, from the output of `etcd --version`.
 
-    Return an empty text for a pre-release or other text. Text that a distribution adds after a plus sign names its
-    build, not another release.
+    Return "" for a pre-release or unrecognized output. A distribution's suffix after a plus sign names a build, not
+    another release.
     """
     found = re.search(r"^etcd Version: (\d+\.\d+\.\S+)\s*$", text, re.MULTILINE)
     return dotted(numbers(found[1])) if found else ""

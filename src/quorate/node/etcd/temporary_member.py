@@ -1,10 +1,10 @@
-"""Prepare an empty database member that temporarily takes the place of a lost one: its member list and certificate.
+"""Prepare the member list and certificate for an empty etcd member that temporarily replaces a lost one.
 
 `core.quorum.light_witness` and `node.setup.force_quorum` decide when a temporary member may run.
 
-At its start, a temporary member asks the surviving member for the list of members. It exits if this list differs from
-the list that it was given. If the surviving member has just started, it reads its log again, and its list of members
-grows meanwhile. So this module uses the list of members only when the list does not change any more.
+At startup, a temporary member fetches the member list from the survivor, and exits if that differs from the list it was
+given. A survivor that has just started is replaying its log, and its list grows meanwhile. So this module waits until
+the list is stable.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ PeerList = tuple[tuple[str, str], ...]
 async def settled_members(
     ask: Callable[[], Awaitable[tuple[Member, ...]]], needed: Iterable[str], *, pause_s: float = PAUSE_S
 ) -> tuple[Member, ...]:
-    """Return the members that `ask` lists, when the list is stable and has every needed peer URL.
+    """Poll `ask` until the member list is stable and has every needed peer URL, then return it.
 
-    To give up, cancel this call. `ask` may raise PeerUnreachable if the member does not answer yet.
+    Cancel the call to give up. `ask` may raise PeerUnreachable while the member does not respond.
     """
     wanted = frozenset(needed)
     former: tuple[Member, ...] | None = None
@@ -52,10 +52,7 @@ async def settled_members(
 
 
 async def listed_by(file_paths: FilePaths, node: NodeSpec, needed: Iterable[str], limit_s: float) -> tuple[Member, ...]:
-    """Return all members of the database, as the member of this node lists them.
-
-    Return nothing if this list still changes after `limit_s`.
-    """
+    """Return the stable member list of `node`'s etcd member; empty if it still changes after `limit_s`."""
     async with contextlib.aclosing(Peers(tls_context(file_paths.pki))) as peers:
         try:
             async with asyncio.timeout(limit_s):
@@ -65,9 +62,9 @@ async def listed_by(file_paths: FilePaths, node: NodeSpec, needed: Iterable[str]
 
 
 def peer_list(members: Iterable[Member]) -> PeerList:
-    """Return the names and peer addresses of members in the form that a new member needs.
+    """Return the members' names and peer addresses in the form that a new member needs.
 
-    Only the member of the quorum resource may have no name yet, because it has never run.
+    Only the quorum resource's member may lack a name, if it has never run.
     """
     return tuple((m.name or MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in members)
 
@@ -75,13 +72,13 @@ def peer_list(members: Iterable[Member]) -> PeerList:
 def temporary_member_certificate(
     file_paths: FilePaths, own: NodeSpec, replaced_nodes: Iterable[NodeSpec], folder: Path
 ) -> MemberTls:
-    """Make a certificate for this node's member and for all members that it temporarily replaces.
+    """Issue a certificate for this node's member and all members that it temporarily replaces.
 
-    The certificate is signed by the authority whose key every voter has. The certificate is valid for every replaced
-    address, because a member refuses a certificate without the sender's address. Between two members on one machine,
-    the kernel uses the receiver's address also as the sender's address.
+    It is signed by the node CA, whose key every voter has. It covers every replaced address, because a member rejects a
+    certificate that lacks the sender's address. Between two members on one machine, the kernel uses the destination
+    address as the source address too.
     """
-    from quorate.adapters import pki  # a large module, and most services never sign anything
+    from quorate.adapters import pki  # a large module, and most daemons never sign anything
 
     authority = pki.read_authority(file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
     key = pki.make_key()

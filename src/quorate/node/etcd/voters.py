@@ -1,7 +1,7 @@
-"""Change the votes of the database, as coordinator: one step at a time, as `core.quorum.votes` decides (design §3).
+"""Change etcd's voters on the coordinator, one step at a time, as `core.quorum.votes` decides (design §3).
 
-A record of votes is guarded by the coordinator's epoch and by the record that it replaces. A change of etcd's members
-may be requested twice without harm. The next check shows if etcd has made the change.
+Each vote record is guarded by the coordinator's epoch and by the record that it replaces. A membership change may
+safely be requested twice. The next check shows whether etcd has applied it.
 """
 
 from __future__ import annotations
@@ -30,23 +30,19 @@ from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.2
 LONGEST_PAUSE_S: Final = 1.6
-"""While the database does not answer, the pause between two checks doubles up to this number of seconds."""
+"""The maximum of the exponential backoff between checks while the store does not respond."""
 CHECK_SELDOM_S: Final = 5.0
-"""Seconds between two checks of the votes while nothing has changed.
+"""Seconds between checks of the votes while nothing changes.
 
-Each check is an entry in the log of all members. So only the coordinator makes it, unless the cluster has a quorum
-resource: the node that starts this member needs the list of all members.
-"""
+Each check adds an entry to every member's Raft log. So only the coordinator checks, unless the cluster has a quorum
+resource: the node that starts its member needs the member list."""
 
 
 class VoterTask:
-    """Changes the votes while this node is the coordinator."""
+    """Changes etcd's voters while this node is the coordinator."""
 
     def __init__(self, context: NodeContext, record_open: Callable[[], str]) -> None:
-        """Prepare the changes of votes.
-
-        `record_open` returns why the record of a light witness is not closed yet, or "".
-        """
+        """Set up the task. `record_open` returns why the light witness's record is not closed yet, or ""."""
         self._context = context
         self._record_open = record_open
         self.waiting = ""
@@ -85,7 +81,7 @@ class VoterTask:
                 log.retry("votes", detail=f"the votes cannot be changed yet: {problem}")
 
     def _decision_inputs(self) -> object:
-        """Return everything in the replica on which a change of votes can depend."""
+        """Return everything in the cache on which a change of votes can depend."""
         view = self._context.view
         nodes = tuple((n, known.revision) for n, known in sorted(view.nodes.items()))
         facts = tuple((n, known.revision) for n, known in sorted(view.quorum_facts.items()))
@@ -106,11 +102,11 @@ class VoterTask:
         return bool(self._context.view.authority.pending_voters) or wanted != bool(spec.votes) or left_over
 
     def may_vote(self, members: tuple[Member, ...]) -> bool:
-        """Return True if this node is up and may get a vote. `members` are the members of the database."""
+        """Return True if this node is up and may get a vote, given etcd's current `members`."""
         context = self._context
         return context.is_up() and votes.may_become_voter(context.node, self.vote_state(members))
 
-    # ---------------------------------------------------------------- the picture
+    # ---------------------------------------------------------------- current state
 
     def vote_state(self, members: tuple[Member, ...]) -> VoteState:
         """Return everything on which the next change of votes depends."""
@@ -217,7 +213,7 @@ class VoterTask:
 
 
 def _nodes_losing_vote(view: ClusterView) -> set[int]:
-    """Return the nodes whose database member must be removed."""
+    """Return the nodes whose etcd member must be removed."""
     if view.quorum_spec.model == "light_witness":
         return {node for node in view.nodes if gives_up_vote(view, node)}
     return {node for node in view.nodes if loses_member(view, node) or gives_up_vote_when_stopping(view, node)}

@@ -1,7 +1,6 @@
-"""Remember how far the log of the database member on a witness host went (decision 0130).
+"""Remember the log position of a witness host's etcd member (decision 0130).
 
-The nodes and the witness host itself remember this position. So they find out if the disk of the witness host was
-replaced by an older copy.
+Both the nodes and the witness host save this position, so they can detect that the witness host's disk was rolled back.
 """
 
 from __future__ import annotations
@@ -18,21 +17,18 @@ from quorate.wire import seen_logs
 
 
 class SeenWitnessLog:
-    """Stores the newest known log position of the database member on a witness host in a file."""
+    """Persists the newest known log position of a witness host's etcd member."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self._newest = load_seen(path).get(QUORUM_VOTER)
 
     async def newest(self, log: MemberLog, *, note: bool) -> MemberLog:
-        """Return the newest known log position of the same member. `log` counts as known.
-
-        With `note`, `log` is stored, unless a newer position of the same member is stored already.
-        """
+        """Return the newer of `log` and the saved position of the same member. If `note` is set, also save it."""
         if self._newest is not None and log.is_older_than(self._newest):
             return self._newest
         if note and log != self._newest:
             self._newest = log
-            with contextlib.suppress(OSError):  # a full disk must not end this process
+            with contextlib.suppress(OSError):  # a full disk must not crash this process
                 await in_thread(write_file, self._path, seen_logs.encode({QUORUM_VOTER: log}))
         return log

@@ -1,8 +1,7 @@
-"""Renew this node's certificate before it expires, and use a new certificate as soon as its file changes.
+"""Renew this node's certificate before it expires, and load a new certificate as soon as its file changes.
 
-A command can also renew the certificate. The service notices the new certificate by the modification time of the file.
-
-The certificates of the authorities are not renewed automatically, so the node warns before they expire.
+A command can also renew the certificate; the daemon notices that by the file's mtime. CA certificates are not renewed
+automatically, so the node warns before they expire.
 """
 
 from __future__ import annotations
@@ -31,11 +30,9 @@ if TYPE_CHECKING:
 AUTHORITIES: Final = ("node-ca.pem", "user-ca.pem")
 RENEW_DAYS: Final = 60
 AUTHORITY_WARN_DAYS: Final = MAX_DAYS + 365
-"""The node warns if an authority is valid for fewer days than this number.
+"""The node warns if a CA expires in fewer days than this.
 
-The authority must remain valid as long as the certificates that it has signed for users. In addition, there is one year
-to replace it.
-"""
+The CA must outlive the user certificates that it has signed, plus one year to replace it."""
 CHECK_INTERVAL_S: Final = 60.0
 
 
@@ -44,10 +41,10 @@ def _read(text: str) -> Certificate:
 
 
 def renewal_reason(certificate: Path, places: Iterable[str], now: dt.datetime) -> str:
-    """Return why a certificate must be renewed. Return "" if the certificate need not be renewed.
+    """Return why a certificate must be renewed, or "" if it need not be.
 
-    `places` are the addresses and names of the node, for which the certificate must be valid. Raises OSError or
-    ValueError if the file cannot be read.
+    `places` are the node's addresses and names, which the certificate must cover. Raises OSError or ValueError if the
+    file cannot be read.
     """
     read = _read(certificate.read_text())
     days = (read.expires_at - now).days
@@ -60,9 +57,9 @@ def renewal_reason(certificate: Path, places: Iterable[str], now: dt.datetime) -
 
 
 def clock_problem(certificate: Path, node: str, now: dt.datetime) -> Problem | None:
-    """Return a problem if the clock shows a time before a node's certificate begins.
+    """Return a problem if the clock is earlier than the start of the node certificate's validity.
 
-    The node then cannot use the database, and nothing else would name the cause.
+    The node then cannot use the store, and nothing else would report the cause.
     """
     try:
         begin, _ = _read(certificate.read_text()).period
@@ -78,10 +75,7 @@ class CertificateRenewalTask:
     """Renews the certificate of one node."""
 
     def __init__(self, context: NodeContext, renewed: Callable[[], None]) -> None:
-        """Create the background task that renews the certificate.
-
-        The task calls `renewed` when there is a new certificate.
-        """
+        """Set up the task. It calls `renewed` when there is a new certificate."""
         self._context = context
         self._certificate = context.file_paths.pki / "node.pem"
         self._renewed = renewed
@@ -89,7 +83,7 @@ class CertificateRenewalTask:
         """Why the certificate could not be renewed. None if there is no such problem."""
 
     async def run(self) -> None:
-        """Check the certificate every `CHECK_INTERVAL_S` seconds. The function runs until its task is cancelled."""
+        """Check the certificate every `CHECK_INTERVAL_S` until the task is cancelled."""
         used = self._written_at()
         while True:
             await asyncio.sleep(CHECK_INTERVAL_S)
@@ -98,7 +92,7 @@ class CertificateRenewalTask:
                 used = written
                 try:
                     self._renewed()
-                except OSError as problem:  # the new file is unusable: the present certificate stays in use
+                except OSError as problem:  # the new file is unusable: the current certificate stays in use
                     log.info("certificate", detail=f"certificate {self._certificate} cannot be used: {problem}")
 
     async def check(self) -> None:
@@ -118,10 +112,7 @@ class CertificateRenewalTask:
         log.info("certificate", detail=f"the certificate of {with_kind(spec.name)} was renewed: {reason}")
 
     def _authority_problem(self) -> Problem | None:
-        """Return a warning if an authority that signs new certificates must be replaced.
-
-        Raises OSError or ValueError if the certificates cannot be read.
-        """
+        """Return a warning if a signing CA must be replaced. Raises OSError or ValueError if it is unreadable."""
         trusted = [certificates((self._certificate.parent / name).read_text()) for name in AUTHORITIES]
         end = min(_read(signs).expires_at for signs, *_ in trusted)
         if (end - dt.datetime.now(dt.UTC)).days >= AUTHORITY_WARN_DAYS:

@@ -1,8 +1,7 @@
 """Sign certificates for nodes, users and witness hosts.
 
-`control.nodes.join` uses this module as its `Signer`. The keys of the authorities are read from this node's folder when
-they are needed, and not kept in memory. The library that signs certificates takes 10 MB of memory, and most services
-never sign anything. So this library is also loaded only when it is needed.
+`control.nodes.join` uses this module as its `Signer`. The CA keys are read from disk on demand and not kept in memory.
+The signing library is imported lazily too: it takes 10 MB, and most daemons never sign anything.
 """
 
 from __future__ import annotations
@@ -22,10 +21,10 @@ from quorate.node.keys.node_certificate import issue_node_certificate
 
 
 def node_files(credentials: Credentials, key: bytes) -> Mapping[str, bytes]:
-    """Return the content of each file in a node's folder for keys, by file name.
+    """Return the content of each file in a node's key directory, by file name.
 
-    etcd and the API use the same key. The API's certificate file also contains the certificate of the authority. A
-    machine that joins compares the authority with the fingerprint in its token.
+    etcd and the API use the same key. The API's certificate file also contains the CA certificate, which a joining
+    machine compares with the fingerprint in its token.
     """
     certificate = credentials.certificate.encode()
     return {
@@ -38,18 +37,18 @@ def node_files(credentials: Credentials, key: bytes) -> Mapping[str, bytes]:
 
 
 class JoiningAuthority:
-    """Signs certificates with the keys of this cluster's authorities."""
+    """Signs certificates with this cluster's CA keys."""
 
     def __init__(self, places: FilePaths) -> None:
         self._file_paths = places
 
     def fingerprint(self) -> bytes:
-        """Return the SHA-256 hash of the certificate of the authority that signs for nodes."""
+        """Return the SHA-256 fingerprint of the node CA's certificate."""
         signs, *_ = certificates((self._file_paths.pki / "node-ca.pem").read_text())
         return hashlib.sha256(ssl.PEM_cert_to_DER_cert(signs)).digest()
 
     def request_key_hash(self, certificate_request: str) -> str | None:
-        """Return the hash of the public key in a certificate request, or None if the text is not a request."""
+        """Return the hash of the public key in a CSR, or None if the text is not a CSR."""
         from quorate.adapters import pki
 
         try:
@@ -58,7 +57,7 @@ class JoiningAuthority:
             return None
 
     def belong_together(self, certificate: str, key: str) -> bool:
-        """Return True if a certificate and a private key can be read and belong together. Both are PEM."""
+        """Return True if a PEM certificate and a PEM private key can be parsed and match."""
         from quorate.adapters import pki
 
         return pki.belong_together(certificate.encode(), key.encode())
@@ -72,7 +71,7 @@ class JoiningAuthority:
         return make_credentials(self.shared_keys(), certificate_request, node)
 
     def user_certificate(self, certificate_request: str, name: str, expires_s: int) -> tuple[str, str]:
-        """Sign a person's certificate. Return this certificate and those of the node authority, both in PEM."""
+        """Sign a user's certificate. Return it and the node CA's certificates, both in PEM."""
         from quorate.adapters import pki
 
         authority = pki.read_authority(self._file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
@@ -80,14 +79,13 @@ class JoiningAuthority:
         return signed.decode(), self.node_authority()
 
     def node_authority(self) -> str:
-        """Return the certificates of the node authority in PEM format, with which clients check the nodes."""
+        """Return the node CA's certificates in PEM. Clients verify the nodes with them."""
         return (self._file_paths.pki / key_names.NODE_CA).read_text()
 
     def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyFact]:
-        """Sign the certificate of a witness host.
+        """Sign a witness host's certificate.
 
-        Return this certificate and those of the node authority, both in PEM. Also return the last step of a key
-        replacement that this node has taken.
+        Return it and the node CA's certificates, both in PEM, and this node's progress in the key replacement.
         """
         from quorate.adapters import pki
 
@@ -102,9 +100,9 @@ class JoiningAuthority:
 
 
 def sign_for_cluster(pki_folder: Path, host_names: Iterable[str]) -> tuple[str, str]:
-    """Return a new certificate for the cluster's own address with its private key, both as PEM. Raises OSError.
+    """Issue a certificate for the cluster's virtual IP. Raises OSError.
 
-    The text also contains the certificate of the authority.
+    Return the certificate chain, including the CA, and the private key, both in PEM.
     """
     from quorate.adapters import pki
 

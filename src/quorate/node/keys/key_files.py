@@ -1,8 +1,7 @@
-"""Read and write the files with the keys that all nodes share, and replace these keys in steps (decision 0151).
+"""Read and write the files with the keys that all nodes share, and replace the keys in steps (decision 0151).
 
-Each step of a key replacement can be repeated. If a crash interrupts a step, the node can work with a mixture of old
-and new files, and takes the step again. The library that makes keys takes 10 MB of memory, so it is loaded only when
-keys are made.
+Each step is idempotent. After a crash during a step, the node works with a mix of old and new files and repeats the
+step. The key generation library takes 10 MB, so it is imported lazily.
 """
 
 from __future__ import annotations
@@ -19,15 +18,15 @@ from quorate.node.config.identity import write_file
 from quorate.node.keys.node_certificate import issue_node_certificate
 
 REACHED: Final = "key_progress.json"
-"""The name of a file with the number of the last key replacement in which this node took part, and its last step."""
+"""The file with the number of the last key replacement in which this node took part, and its last step."""
 COMING: Final = "coming.json"
-"""The name of a file with new keys that this node already accepts from others, but does not use itself yet."""
+"""The file with new keys that this node already accepts from others, but does not use yet."""
 FIRST: Final = KeyFact(number=1, step="done")
-"""The progress that is recorded for the keys with which the cluster was created."""
+"""The progress recorded for the cluster's initial keys."""
 
 
 def make_keys(cluster_id: str, number: int) -> SharedKeys:
-    """Make a new set of the keys that all nodes share."""
+    """Generate a new set of the keys that all nodes share."""
     import os
 
     from quorate.adapters import pki, sealing
@@ -84,7 +83,7 @@ def read_keys(folder: Path) -> NodeKeys:
 def key_files(held: NodeKeys) -> dict[str, bytes]:
     """Return the content of every file with shared keys, by file name."""
     files = {
-        # The last step moves former authorities from NODE_CA to USER_CA. If it is interrupted between the two files,
+        # The last step moves the previous CAs from NODE_CA to USER_CA. If it is interrupted between the two files,
         # NODE_CA must still have them.
         key_names.USER_CA: held.user_authorities.encode(),
         key_names.NODE_CA: held.node_authorities.encode(),
@@ -94,7 +93,7 @@ def key_files(held: NodeKeys) -> dict[str, bytes]:
         key_names.SECRETS_KEY: held.secret_keys.encode(),
     }
     coming = {COMING: encode(held.coming)} if held.coming is not None else {}
-    return {**files, **coming, REACHED: encode(held.key_progress)}  # written last: only then the step counts as taken
+    return {**files, **coming, REACHED: encode(held.key_progress)}  # written last: it commits the step
 
 
 def accept(held: NodeKeys, new: SharedKeys) -> NodeKeys:
@@ -128,10 +127,10 @@ def send(held: NodeKeys) -> NodeKeys:
 
 
 def refuse(held: NodeKeys) -> NodeKeys:
-    """Return the keys after the last step of a replacement: the node does not accept the old keys any more.
+    """Return the keys after the last step of a replacement: the node rejects the old keys.
 
-    Only the API still accepts old certificates, because the database lists the public key of each user and node.
-    Secrets that were encrypted with an old key can still be read.
+    Only the API still accepts old certificates, because the store lists the public key of each user and node. Secrets
+    encrypted with an old key remain readable.
     """
     used, *former = certificates(held.node_authorities)
     return replace(
@@ -145,7 +144,7 @@ def refuse(held: NodeKeys) -> NodeKeys:
 
 
 def is_complete(held: NodeKeys) -> bool:
-    """Return True if the private keys belong to the certificates. Everybody can know the certificates alone."""
+    """Return True if the CA private keys match their certificates. The certificates alone are public."""
     from quorate.adapters import pki
 
     try:

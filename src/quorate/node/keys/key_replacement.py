@@ -1,13 +1,11 @@
-"""Replace the keys that all nodes share on this node, step by step (decision 0151).
+"""Rotate the keys that all nodes share on this node, step by step (decision 0151).
 
-On the coordinator, the task in this module also records which node takes the next step.
+`core.key_replacement` decides which node takes the next step, and the coordinator's task records that.
+`node.keys.key_files` writes the files. A node that was off during a replacement cannot read the store with its old
+certificate, so it requests the current keys from other nodes.
 
-`core.key_replacement` decides which node takes the next step, and `node.keys.key_files` writes the files. A node that
-was off during a replacement cannot read the database, because its certificate is old. Such a node asks other nodes for
-the present keys.
-
-A node also asks before it takes part in the cluster, and it regularly asks the nodes that are down. Otherwise it could
-follow an evicted machine that has started a cluster of its own with its old keys and data.
+A node also requests the keys before it takes part in the cluster, and periodically from the nodes that are down.
+Otherwise it could follow an evicted machine that has started its own cluster with the old keys and data.
 """
 
 from __future__ import annotations
@@ -50,22 +48,21 @@ from quorate.schema.cluster import KeysAnswer
 
 CHECK_INTERVAL_S: Final = 0.3
 SILENT_S: Final = 3.0
-"""If the database has not answered for 3 s, the node asks other nodes for newer keys."""
+"""After the store has not responded for this long, the node requests newer keys from other nodes."""
 ASKED_MOST: Final = 5
-"""The most nodes that one node asks for keys at the same time."""
+"""The maximum number of nodes from which keys are requested concurrently."""
 ASK_S: Final = 2.0
-"""Seconds after which a node asks other nodes for newer keys again."""
+"""Seconds between requests for newer keys."""
 ASK_ANYWAY_EVERY: Final = 10
-"""A node that hears most others asks only in one of so many checks, because each question costs a handshake.
+"""A node that hears most others requests keys only once in this many checks, because each request costs a handshake.
 
-Its keys are most probably the newest. But a majority of the voters can be a minority of the nodes.
-"""
+Its keys are most likely the newest. But a majority of the voters can be a minority of the nodes."""
 ASK_ABSENT_S: Final = 5.0
-"""Seconds after which a node asks the nodes that are down for newer keys again."""
+"""Seconds between requests for newer keys to the nodes that are down."""
 ANSWER_VALID_S: Final = 6.0
-"""Seconds for which the answer of a node counts. Its keys change during a replacement."""
+"""How long a node's response stays valid. Its keys change during a replacement."""
 FIRST_ANSWERS_S: Final = 1.5
-"""The longest time that a starting node waits for the answers of the other nodes before it takes part."""
+"""How long a starting node waits for the other nodes' responses before it takes part."""
 
 
 class KeyReplacementTask:
@@ -79,13 +76,12 @@ class KeyReplacementTask:
         evicted: Callable[[EvictedNode], None],
         asked: Callable[[], None] = lambda: None,
     ) -> None:
-        """Create the background task. The function `ask` gets the shared keys of another node from that node.
+        """Set up the task. `ask` fetches the shared keys from another node.
 
-        `changed` makes the node's processes use the keys in its files. The argument of `changed` is True if the set of
-        trusted certificates has changed. After such a change, the node's member of the database must restart.
-
-        `evicted` is called when most other nodes report that this node was evicted. `asked` is called when this node
-        has asked the other nodes for newer keys after its start, so that it may take part in the cluster.
+        `changed` makes the node's processes use the key files. Its argument is True if the set of trusted CAs has
+        changed, which requires a restart of the etcd member. `evicted` is called when most other nodes report that this
+        node was evicted. `asked` is called after the startup request for newer keys, when the node may take part in the
+        cluster.
         """
         self._context = context
         self._view = context.view
@@ -97,25 +93,22 @@ class KeyReplacementTask:
         self._evicted = evicted
         self._asked = asked
         self._answers: dict[int, tuple[float, NodeKeys]] = {}
-        """The last answer of each other node that was asked for its keys, and the time of the answer."""
+        """Each other node's last response with its keys, and when it arrived."""
         self._verified_revision = 0
         """The revision of the replacement up to which this node has checked that it missed no step."""
         self._silent_checks = 0
         self._next = 0
-        """The index of the other node that will be asked for keys next."""
+        """The index of the next node from which to request keys."""
         self._eviction_reports: dict[int, EvictedNode] = {}
-        """The records of this node's eviction, by the number of the node that reported the eviction."""
+        """The records of this node's eviction, by the node that reported them."""
 
     async def run(self) -> None:
-        """Check regularly if this node must take a step or get newer keys.
-
-        The function runs until its task is cancelled.
-        """
+        """Periodically take this node's next step or fetch newer keys, until the task is cancelled."""
         with self._context.supervisor.contained("shared keys"), contextlib.suppress(OSError, ValueError, Damaged):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(FIRST_ANSWERS_S):
                     await self._others()
-            await self._take_newer(works=False)  # without a time limit, because all processes must get the same keys
+            await self._take_newer(works=False)  # no timeout: all processes must get the same keys
         self._asked()
         while True:
             silent = self._context.replica_age_s() >= SILENT_S
@@ -128,9 +121,10 @@ class KeyReplacementTask:
             await self._context.rest(ASK_S if silent else CHECK_INTERVAL_S)
 
     async def ask_absent_nodes(self) -> None:
-        """Ask the nodes that are down for newer keys, regularly. Never returns.
+        """Periodically request newer keys from the nodes that are down. Never returns.
 
-        Such a node can take many seconds to answer, so this does not delay the steps of a replacement.
+        This is a separate loop because such a node can take many seconds to respond, which must not delay a
+        replacement.
         """
         while True:
             await asyncio.sleep(ASK_ABSENT_S)
@@ -145,9 +139,9 @@ class KeyReplacementTask:
             await self._fetch(absent, works=True)
 
     async def check(self, *, silent: bool) -> None:
-        """Take this node's next step if it is due, or get newer keys. Raises StoreError, OSError and Damaged.
+        """Take this node's next step if it is due, or fetch newer keys. Raises StoreError, OSError and Damaged.
 
-        `silent` is True if the database does not answer.
+        `silent` is True if the store does not respond.
         """
         if silent:
             self._silent_checks += 1
@@ -160,7 +154,7 @@ class KeyReplacementTask:
         await self._take_own_step()
 
     async def _record_next_step(self) -> None:
-        """Record in the database which node takes the next step. Only the coordinator calls this function."""
+        """Record in the store which node takes the next step. Coordinator only."""
         known = self._view.key_change
         next_change = next_state(known.record, self._facts(), participants(self._view)) if known is not None else None
         if known is not None and next_change is not None:
@@ -173,7 +167,7 @@ class KeyReplacementTask:
         """Take the next step of the replacement if it is this node's turn, and report this node's last step."""
         known, member = self._view.key_change, self._view.authority.up().get(self._node)
         if known is None or member is None or not self._context.is_up():
-            return  # a copy of this machine must not take the node's step
+            return  # a cloned machine must not take the node's step
         if known.record.step == "done" and self._verified_revision != known.revision:
             await self._take_missed_step(known)
             return
@@ -196,16 +190,16 @@ class KeyReplacementTask:
             await self._store.commit(guards, [Put(key, encode(held.key_progress))])
 
     def _lease_outlasts_restart(self) -> bool:
-        """Return False until the longer lease is in force, if this node needs one. The database gives it at once."""
+        """Return False until the longer lease is in force, if this node needs one. The store grants it immediately."""
         report = self._context.report
         if report is None or not depends_on_database(self._view.authority):
             return True
         return report.lease_until - report.now > ALONE_LEASE_S / 2
 
     async def _take_missed_step(self, known: Known[KeyChange]) -> None:
-        """Take the steps that this node has missed, although the database says that all nodes have taken them.
+        """Take the steps that this node has missed, although the store says that all nodes have taken them.
 
-        If no other node has newer keys, the record in the database is false, and the replacement begins again.
+        If no other node has newer keys, the record is wrong and the replacement starts over.
         """
         held = await in_thread(key_files.read_keys, self._folder)
         if missed_step(known.record, held.key_progress) and known.record.number > 1:
@@ -220,7 +214,7 @@ class KeyReplacementTask:
         self._verified_revision = known.revision
 
     async def _keys_after_step(self, held: NodeKeys, change: KeyChange) -> NodeKeys | None:
-        """Return this node's keys after its next step, or None if no node that has the new keys answers."""
+        """Return this node's keys after its next step, or None if no node that has the new keys responds."""
         if change.step == "accept":
             new = await self._new_keys(held, change)
             return key_files.accept(held, new) if new is not None else None
@@ -229,10 +223,7 @@ class KeyReplacementTask:
         return key_files.send(held) if change.step == "send" else key_files.refuse(held)
 
     async def _new_keys(self, held: NodeKeys, change: KeyChange) -> SharedKeys | None:
-        """Return the new keys from another node that has them already.
-
-        If no other node has new keys, make new keys here.
-        """
+        """Fetch the new keys from a node that already has them, or generate them if none has."""
         if held.coming is not None and held.coming.number == change.number:
             return held.coming  # this node got the new keys before its restart
         nodes_with_keys = [
@@ -247,9 +238,9 @@ class KeyReplacementTask:
         return {node: fact.record for node, fact in self._view.key_facts.items()}
 
     async def _others(self, wanted: Iterable[int] | None = None) -> list[NodeKeys]:
-        """Ask the other nodes in `wanted` for their shared keys. Return the keys of all nodes that answer.
+        """Request the shared keys from the nodes in `wanted`, and return the keys of those that respond.
 
-        If `wanted` is None, ask the next `ASKED_MOST` of the other nodes.
+        If `wanted` is None, query the next `ASKED_MOST` other nodes.
         """
         others = [spec for spec in self._context.nodes() if spec.node != self._node]
         if wanted is None:
@@ -267,8 +258,7 @@ class KeyReplacementTask:
         if 2 * len(self._eviction_reports) > len(others):
             self._evicted(next(iter(self._eviction_reports.values())))
         elif evictions:
-            # The report of one node is not enough: an evicted node could report about every other node that it was
-            # evicted.
+            # One node's report is not enough: an evicted node could claim that every other node was evicted.
             log.retry(
                 "shared keys",
                 detail="another node reports that this node was evicted; this node leaves only if more than half of "
@@ -277,16 +267,16 @@ class KeyReplacementTask:
         return held
 
     async def _ask_one(self, spec: NodeSpec) -> KeysAnswer | None:
-        """Ask one node for its keys. Its answer counts at once, even if other nodes do not answer for a long time."""
+        """Request one node's keys. Record its response immediately, even if other nodes are slow."""
         answer = await self._ask(spec)
         if answer is not None and answer.held is not None:
             self._answers[spec.node] = boot_time_s(), answer.held
         return answer
 
     async def _fetch(self, wanted: Iterable[int] | None = None, *, works: bool = False) -> None:
-        """Get newer keys from another node, if this node was off when the shared keys were replaced.
+        """Fetch newer keys from another node, if this node was off during a replacement.
 
-        `wanted` are the nodes to ask, and `works` is True if the database answers this node.
+        `wanted` are the nodes to query. `works` is True if this node can reach the store.
         """
         if await self._others(wanted):
             await self._take_newer(works=works)
@@ -298,7 +288,7 @@ class KeyReplacementTask:
         held = await in_thread(key_files.read_keys, self._folder)
         newer = {node: one for node, (_, one) in self._answers.items() if age(one) > age(held)}
         if not newer:
-            return  # the usual case; the check of the answers would load a large library
+            return  # the usual case; validating the responses would import a large library
         usable = await in_thread(_complete, newer)
         try:
             found = keys_to_take(held, usable, len(self._context.nodes()) - 1, works=works)

@@ -1,7 +1,7 @@
-"""Renew this node's own certificate. The node signs it itself, because every node has the key of the authority.
+"""Renew this node's own certificate. The node signs it locally, because every node has the CA key.
 
-The renewal needs no running cluster. A certificate is renewed before it expires, or if the node has an address for
-which the certificate is not valid.
+Renewal needs no running cluster. A certificate is renewed before it expires, or if it does not cover an address of the
+node.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Make the processes of a node use new shared keys after the files with the keys were changed (decision 0151)."""
+"""Make a node's processes use new shared keys after the key files have changed (decision 0151)."""
 
 from __future__ import annotations
 
@@ -13,10 +13,8 @@ from quorate.node.store_client import tls_context
 from quorate.wire import sentinel_channel as channel
 
 MEMBER_LIMIT_S: Final = 10.0
-"""The longest wait, in seconds, until the node's member of the database answers after its restart.
-
-If other voters are missing, the member cannot answer before they are back.
-"""
+"""How long to wait for the node's etcd member to respond after its restart. It cannot respond while other voters are
+missing."""
 PAUSE_S: Final = 0.05
 
 
@@ -29,31 +27,28 @@ class KeyActivation:
         certificate_renewed: Callable[[], None],
         restart_quorum_member: Callable[[float], Awaitable[None]],
     ) -> None:
-        """`restart_quorum_member` gets a time limit in seconds, and returns when that member works again."""
+        """`restart_quorum_member` takes a timeout in seconds, and returns when that member works again."""
         self._restart_quorum_member = restart_quorum_member
         self._context = context
         self._certificate_renewed = certificate_renewed
 
     async def changed(self, trusted: bool) -> None:
-        """Let all processes use the keys in the files.
-
-        `trusted` is True if the set of accepted authorities has changed.
-        """
+        """Make all processes use the key files. `trusted` is True if the set of trusted CAs has changed."""
         self._context.send_to_sentinel(channel.HeartbeatKeys())
         self._certificate_renewed()
         if not trusted:
             return
         await self._context.etcd_client.use_tls(tls_context(self._context.file_paths.pki))
         former = self._context.processes.get("etcd", 0)
-        # etcd reads the accepted authorities only when it starts, so it must restart. etcd is killed here, because it
-        # can hang when it is asked to end. A killed etcd loses no data.
+        # etcd reads its trusted CAs only at startup. It is killed, because it can hang in a graceful shutdown. A killed
+        # etcd loses no data.
         self._context.send_to_sentinel(channel.RestartProcess("etcd"))
         if former:
             await self._wait_for_member(former)
         await self._restart_quorum_member(MEMBER_LIMIT_S)  # only now, so that two votes are never missing together
 
     async def _wait_for_member(self, former: int) -> None:
-        """Wait until the restarted member of the database follows a leader. No other voter may restart before that."""
+        """Wait until the restarted etcd member follows a leader. No other voter may restart before that."""
         own_url = self._context.own_spec().client_url
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(MEMBER_LIMIT_S):

@@ -1,1 +1,1 @@
-"""Code that uses the quorum storage, the witness host and the light witness from one node."""
+"""A node's side of the quorum storage, the witness host and the light witness."""

@@ -24,7 +24,7 @@ async def open_light(file_paths: FilePaths, kind: LightKind, path: str, cluster:
 
 
 def light_kind(spec: QuorumSpec) -> LightKind | None:
-    """Return the kind of the cluster's light witness. Return None if the cluster has no light witness."""
+    """Return the kind of the cluster's light witness, or None if it has none."""
     match spec.kind:
         case "share" | "s3" | "azure":
             return spec.kind

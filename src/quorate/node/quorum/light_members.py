@@ -1,10 +1,9 @@
-"""Read and change the votes of the two database members in a cluster with a light witness (decision 0035).
+"""Read and change the votes of the two etcd members in a cluster with a light witness (decision 0035).
 
-This module lists both members, removes the other node's vote, and writes changes that need the votes of both members.
+This module lists both members, removes the other node's vote, and commits writes that need both members' votes.
 
-After its start, a member of etcd opens its port for clients only when it has found a leader. Until then, this module
-gets the list of members from the member's port for peers. A note on disk tells which of the listed members belongs to
-this node. The note is written when the member reports a new id.
+A starting etcd member opens its client port only once it has found a leader. Until then, the member list comes from its
+peer port. A state file says which listed member is this node's; it is written whenever the member reports a new ID.
 """
 
 from __future__ import annotations
@@ -30,15 +29,15 @@ STATUS_LIMIT_S: Final = 0.3
 
 
 class MemberPair(LocalValue):
-    """Tells which of the two nodes have a vote at one moment.
+    """A snapshot of which of the two nodes have a vote.
 
     `own` and `other` are both None if this node has no vote, or if there are more than two voters.
     """
 
     leads: bool
-    """True if this node's database member has a leader, so that the database answers."""
+    """True if this node's etcd member has a leader, so the store responds."""
     revision: int
-    """The revision that this node's member reports. 0 if the member does not answer."""
+    """The revision that this node's member reports, or 0 if it does not respond."""
     own: Member | None
     other: Member | None
     spec: NodeSpec | None
@@ -53,7 +52,7 @@ class MemberPair(LocalValue):
 
     @property
     def ids(self) -> tuple[int, int]:
-        """Return the ids of both members. An id is 0 if the member does not exist."""
+        """The IDs of both members, with 0 for one that does not exist."""
         return (self.own.id if self.own else 0, self.other.id if self.other else 0)
 
 
@@ -73,9 +72,9 @@ class LightMembers:
             self._peers = None
 
     async def read_pair(self, note_file: LightNoteFile) -> MemberPair | None:
-        """Return the state of both members, or None if this node's member does not answer.
+        """Return the state of both members, or None if this node's member does not respond.
 
-        Raises OSError if the member's id cannot be written to disk.
+        Raises OSError if the member's ID cannot be saved.
         """
         own = self._context.own_spec()
         status: Status | None = None
@@ -96,10 +95,10 @@ class LightMembers:
         return MemberPair(leads, revision, mine, other, spec)
 
     async def remove(self, other: Member, spec: NodeSpec, note_file: LightNoteFile) -> None:
-        """Do the next step to remove the vote of the other node's member.
+        """Take the next step to remove the other node's vote.
 
-        The removal is first noted on this node's disk, then recorded as pending in the database, and then requested
-        from etcd. etcd may refuse the removal for 5 s.
+        The removal is first saved on this node's disk, then recorded as pending in the store, and then requested from
+        etcd. etcd may reject it for 5 s.
         """
         context = self._context
         await note_file.note_removal(other.id)
@@ -116,9 +115,9 @@ class LightMembers:
         log.info("light witness", detail=f"{with_kind(spec.name)} has no vote for now: this node goes on alone")
 
     async def write_with_both(self, pair: MemberPair, fact: QuorumFact | None, *, needed: bool) -> None:
-        """Write `fact` into the database, as a change that needs the votes of both members.
+        """Commit `fact` as a write that needs both members' votes.
 
-        When the database has confirmed this change, both members have all earlier changes.
+        Once it is confirmed, both have all earlier changes.
         """
         context = self._context
         member = context.view.authority.up().get(context.node)
@@ -137,8 +136,7 @@ class LightMembers:
     def is_confirmed(self, pair: MemberPair) -> bool:
         """Return True if both members have every change so far, and no change of votes is pending.
 
-        This is known if the database has confirmed the change of `write_with_both`, and this node's member has that
-        change.
+        That is known once the write of `write_with_both` is committed and this node's member has it.
         """
         needed = self._written_with_both
         if needed is None or pair.voters != "both" or self._context.view.authority.pending_voters:
@@ -146,10 +144,7 @@ class LightMembers:
         return needed[0] == pair.ids and pair.revision >= needed[1]
 
     def has_applied_vote(self, pair: MemberPair) -> bool:
-        """Return True if the other node reports that it has applied the vote of its present member.
-
-        Only a report of the other node's present incarnation counts.
-        """
+        """Return True if the other node's current incarnation reports that it has applied its current member's vote."""
         fact = self._context.view.quorum_fact(pair.spec.node) if pair.spec is not None else None
         return fact is not None and pair.other is not None and fact.member == f"{pair.other.id:x}"
 

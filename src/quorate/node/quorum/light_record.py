@@ -1,4 +1,4 @@
-"""Read and replace the record of the light witness, and keep notes about it on this node's disk (decision 0035).
+"""Read and replace the light witness's record, and track its state on this node's disk (decision 0035).
 
 `core.quorum.light_witness` decides which node the record should name.
 """
@@ -27,14 +27,11 @@ class LightAccess:
         self.record: LightRecord | None = None
         self.reached = False
         self.problem = ""
-        """Why this node does not reach the light witness."""
+        """Why this node cannot reach the light witness."""
         self.doubt = True
-        """True if the light witness may still execute an old request of this node to replace the record.
-
-        A former service of this node may have sent such a request, too.
-        """
+        """True if the light witness may still execute an old swap request, from this daemon or a previous one."""
         self.won_record: LightRecord | None = None
-        """The record with which this node won the right to go on alone. None until the witness has confirmed it."""
+        """The record with which this node won the right to continue alone. None until the witness has confirmed it."""
         self._context = context
         self._witness: LightWitness | None = None
         self._note_file: LightNoteFile | None = None
@@ -42,12 +39,12 @@ class LightAccess:
 
     @property
     def note_file(self) -> LightNoteFile:
-        """Return this node's note about the light witness. The note exists only after `open` was called."""
+        """This node's persistent state for the light witness. Available only after `open`."""
         assert self._note_file is not None
         return self._note_file
 
     def close(self) -> None:
-        """Forget everything about the light witness, because the cluster does not use it any more."""
+        """Forget the light witness, because the cluster no longer uses it."""
         self._witness, self._note_file, self._place = None, None, ("", "")
         self.record, self.won_record, self.reached, self.problem, self.doubt = None, None, False, "", True
 
@@ -62,10 +59,7 @@ class LightAccess:
             self._place = (kind, path)
 
     async def read(self) -> None:
-        """Read the record of the light witness.
-
-        Raises OSError if the generation of the record cannot be noted on this node's disk.
-        """
+        """Read the light witness's record. Raises OSError if its generation cannot be saved on this node's disk."""
         assert self._witness is not None
         try:
             self.record = await self._witness.read()
@@ -83,10 +77,10 @@ class LightAccess:
                 await self.note_file.note_swap(alone=False)
 
     async def swap(self, holder: int, *, alone: bool) -> None:
-        """Replace the record of the light witness, so that it names `holder`.
+        """Compare-and-swap the light witness's record so that it names `holder`.
 
-        If `alone` is True, the new record is kept in `won_record`. Raises WitnessLost if the light witness does not
-        answer. In this case it is unknown if the record was replaced, and `doubt` is True.
+        If `alone` is True, the new record is kept in `won_record`. Raises WitnessLost if the witness does not respond;
+        the outcome is then unknown, and `doubt` is True.
         """
         assert self._witness is not None
         node, former, doubted = self._context.node, self.record, self.doubt
@@ -107,9 +101,9 @@ class LightAccess:
             self.record, self.won_record = wanted, wanted if alone else None
 
     def lost_record(self) -> str:
-        """Return why nobody may rely on the record that the light witness has now. Return "" if the record is good.
+        """Return why the light witness's current record is unreliable, or "" if it is good.
 
-        Somebody may have deleted the record, or restored an older one from a backup.
+        The record may have been deleted, or restored from an older backup.
         """
         if not self.reached or self._note_file is None:
             return ""
@@ -118,13 +112,13 @@ class LightAccess:
         return RECORD_OLDER if self.record.generation < self.note_file.note.seen else ""
 
     def names_another(self) -> bool:
-        """Return True if the record of the light witness says that only another node may go on alone."""
+        """Return True if the light witness's record allows only another node to continue alone."""
         return self.reached and self.record is not None and self.record.holder not in {BOTH, CLOSED, self._context.node}
 
     def is_open(self) -> str:
-        """Return why the record of the light witness is not closed, so that some changes of votes must wait.
+        """Return why the light witness's record is not closed, or "" if it is.
 
-        Return "" if the record is closed. A closed record lets no node go on alone.
+        A closed record lets no node continue alone. Some changes of votes must wait for that.
         """
         if not self.reached:
             return "the light witness does not answer, and its record may still be open"

@@ -1,6 +1,6 @@
-"""Store on disk what this node must know about the light witness after a crash.
+"""Persist what this node must know about the light witness after a crash.
 
-`core.quorum.light_witness` decides what follows from these notes.
+`core.quorum.light_witness` makes the decisions that follow from this state.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ LIMIT_S: Final = 5.0
 
 
 class LightNote(Value, frozen=True, kw_only=True):
-    """Contains what this node must know about the light witness after a crash.
+    """This node's persistent state for the light witness.
 
-    `kind` and `path` tell where the light witness lies. `seen` is the highest generation of its record that this node
-    has seen. `removing` is the id of a member that this node asked etcd to remove.
+    `kind` and `path` locate the witness. `seen` is the highest generation of its record that this node has seen.
+    `removing` is the ID of a member whose removal this node has requested from etcd.
     """
 
     kind: str = ""
@@ -29,23 +29,22 @@ class LightNote(Value, frozen=True, kw_only=True):
     member: int = 0
     """The id of this node's member, as the member last reported it."""
     alone: bool = False
-    """True if this node has replaced the record of the light witness to go on alone.
+    """True if this node has swapped the light witness's record to continue alone.
 
-    This node's member may then be the only voter, according to its own data.
-    """
+    According to its own data, this node's member may then be the only voter."""
 
 
 class LightNoteFile:
-    """Keeps this node's note about the light witness on disk.
+    """Keeps this node's light witness state on disk.
 
-    The note is written before any action that depends on it. If the note cannot be written, the methods raise OSError
-    or DiskNotResponding, and the action must not be done.
+    The state is written before any action that depends on it. If the write fails, the methods raise OSError or
+    DiskNotResponding, and the action must not be taken.
     """
 
     def __init__(self, path: Path) -> None:
-        """Read the note about the light witness from the disk.
+        """Load the state from disk.
 
-        Raises Damaged if the file exists but cannot be read, because it is then unknown which records this node has
+        Raises Damaged if the file exists but is unreadable, because it is then unknown which records this node has
         seen.
         """
         self._path = path
@@ -56,31 +55,31 @@ class LightNoteFile:
             self.note = LightNote()
 
     async def at(self, kind: str, path: str) -> None:
-        """Use the note for the light witness at the given path. Notes about another light witness are deleted."""
+        """Select the light witness at `path`, and discard the state of any other witness."""
         if (self.note.kind, self.note.path) != (kind, path):
             await self._write(LightNote(kind=kind, path=path))
 
     async def note_generation(self, generation: int) -> None:
-        """Note that this node has read or written a record of the given generation."""
+        """Record that this node has read or written a record of this generation."""
         if generation > self.note.seen:
             await self._write(replace(self.note, seen=generation))
 
     async def note_swap(self, *, alone: bool) -> None:
-        """Note if this node replaces the record of the light witness to go on alone.
+        """Record whether this node swaps the light witness's record to continue alone.
 
-        `alone` is noted as True before such a record is written. It becomes False only after a record has taken this
-        right from the node.
+        `alone` is saved as True before such a record is written. It becomes False only after a record has revoked this
+        right.
         """
         if alone != self.note.alone:
             await self._write(replace(self.note, alone=alone))
 
     async def note_member(self, member: int) -> None:
-        """Note the id that this node's member reports."""
+        """Record the ID that this node's member reports."""
         if member != self.note.member:
             await self._write(replace(self.note, member=member))
 
     async def note_removal(self, member: int) -> None:
-        """Note which member is about to lose its vote. `member` is 0 when the vote is removed."""
+        """Record which member is about to lose its vote, or 0 once the vote is removed."""
         if member != self.note.removing:
             await self._write(replace(self.note, removing=member))
 

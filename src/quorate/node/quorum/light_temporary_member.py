@@ -1,11 +1,11 @@
-"""Run an empty database member in the place of the other node's member, until etcd has elected a leader.
+"""Run an empty etcd member in place of the other node's member, until etcd has elected a leader.
 
-`core.quorum.light_witness` and `node.quorum.light_witness` decide when this temporary member may run. The temporary
-member runs on this machine, but uses the fabric address of the other node.
+`core.quorum.light_witness` and `node.quorum.light_witness` decide when this temporary member may run. It runs on this
+machine, but uses the other node's fabric address.
 
-The sentinel runs the process of the temporary member, so the process ends with the node and survives a restart of the
-service. A new service ends a temporary member that it finds, and begins again. The data of a temporary member may be
-lost, because this node's own member has all of them.
+The sentinel runs its process, so it stops with the node and survives a daemon restart. A new daemon stops any temporary
+member that it finds, and starts over. The temporary member's data may be lost, because this node's own member has all
+of it.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ LISTED_LIMIT_S: Final = 5.0
 
 
 class LightTemporaryMember:
-    """Starts and ends the temporary member on this node."""
+    """Starts and stops the temporary member on this node."""
 
     def __init__(self, context: NodeContext) -> None:
         self.replaced_node: NodeSpec | None = None
@@ -43,15 +43,14 @@ class LightTemporaryMember:
 
     @property
     def nothing_runs(self) -> bool:
-        """Return True if no temporary member runs, and its address is removed from this machine."""
+        """True if no temporary member runs, and its address has been removed from this machine."""
         processes = self._context.processes
         return self._ended and self.replaced_node is None and bool(processes) and PROCESS not in processes
 
     async def start(self, other: NodeSpec) -> str:
-        """Start a temporary member in the place of the other node's member.
+        """Start a temporary member in place of the other node's member. Return why that failed, or "".
 
-        Return the reason if the temporary member cannot be started, otherwise "". If this method raises an error, call
-        `end` until `nothing_runs` is True, and start again.
+        If this method raises, call `end` until `nothing_runs` is True, and start again.
         """
         context = self._context
         own = context.own_spec()
@@ -78,10 +77,9 @@ class LightTemporaryMember:
         return ""
 
     async def end(self) -> None:
-        """End the temporary member. Call this method again and again until `nothing_runs` is True.
+        """Stop the temporary member. Call this repeatedly until `nothing_runs` is True.
 
-        The folder and the address of the temporary member are removed when the sentinel has reported the end of its
-        process.
+        Its directory and address are removed once the sentinel has reported that the process has exited.
         """
         context = self._context
         context.send_to_sentinel(channel.EndProcess(PROCESS))

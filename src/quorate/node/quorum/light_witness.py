@@ -1,9 +1,9 @@
-"""Carry out what `core.quorum.light_witness` decides for this node (decision 0035).
+"""Execute the decisions of `core.quorum.light_witness` for this node (decision 0035).
 
-The light witness is checked every second, and more often while the database has no leader or a step is due.
+The light witness is polled every second, and more often while etcd has no leader or a step is due.
 
-Only the node that the record of the light witness names may remove the vote of the other node. Before the removal, the
-node notes on its disk which member it removes. The record cannot name both nodes again before this member is removed.
+Only the node named in the witness's record may remove the other node's vote. It first saves on its disk which member it
+removes. The record cannot name both nodes again until that member is removed.
 """
 
 from __future__ import annotations
@@ -47,16 +47,15 @@ VOTE_REMOVAL_LIMIT_S: Final = 10.0
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_OFTEN_S: Final = 0.2
 START_GRACE_S: Final = 3.0
-"""Seconds after the start in which nodes that are started together find each other."""
+"""The grace period after startup in which nodes that start together find each other."""
 NO_GROUPS_DELAY_S: Final = 1.5
-"""How many seconds longer a node without groups waits before it tries to go on alone."""
+"""How much longer a node without groups waits before it tries to continue alone."""
 LEADERLESS_LIMIT_S: Final = 15.0
-"""Seconds without a leader of etcd after which this node may go on alone, although it still hears the other node.
+"""Seconds without an etcd leader after which this node may continue alone, although it still hears the other node.
 
-In this case, the database member of the other node has failed, but not the node itself.
-"""
+In that case the other node's etcd member has failed, but not the node itself."""
 ELECTION_LIMIT_S: Final = 60.0
-"""If etcd has no leader after this many seconds, the temporary member is ended and started again."""
+"""If etcd has no leader after this many seconds, the temporary member is restarted."""
 
 EXPECTED_ERRORS: Final = (
     EtcdError,
@@ -71,7 +70,7 @@ EXPECTED_ERRORS: Final = (
 
 
 class LightWitnessTask:
-    """Keeps the record of the light witness correct, and lets this node go on alone if the record allows that."""
+    """Maintains the light witness's record, and lets this node continue alone if the record allows it."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -79,19 +78,19 @@ class LightWitnessTask:
         self._members = LightMembers(context)
         self._temporary_member = LightTemporaryMember(context)
         self._why = ""
-        """Why this node would not go on alone, or why the last step failed."""
+        """Why this node would not continue alone, or why the last step failed."""
         self._has_no_leader = False
         self.has_forbidden_start = False
         self._led_at = boot_time_s() + START_GRACE_S
         self._heard_at = self._led_at
         self._last_report: QuorumFact | None = None
 
-    # ---------------------------------------------------------------- for others
+    # ---------------------------------------------------------------- public interface
 
     def record_open(self) -> str:
-        """Return why the record of the light witness is not closed, so that some changes of votes must wait.
+        """Return why the light witness's record is not closed, which delays some changes of votes.
 
-        Return "" if the record is closed, or if the cluster has no light witness.
+        Return "" if it is closed, or if the cluster has no light witness.
         """
         if light_kind(self._context.quorum_spec) is None or (
             self._context.quorum_spec.model != "light_witness" and all_stopped_using_witness(self._context.view)
@@ -100,15 +99,15 @@ class LightWitnessTask:
         return self._access.is_open()
 
     def problem(self) -> Problem | None:
-        """Return why this node does not go on alone. Return None if the database has a leader."""
+        """Return why this node does not continue alone, or None if etcd has a leader."""
         if not self._why or not self._has_no_leader:
             return None
         return warning("light_witness_waits", where="quorum", reason=self._why)
 
     async def wait_until_vote_removed(self, limit_s: float = VOTE_REMOVAL_LIMIT_S) -> None:
-        """Wait until the other node has removed this node's vote, because this node leaves.
+        """Wait until the other node has removed the vote of this node, which is leaving.
 
-        If this node kept its vote, the database would have no majority after this node has left.
+        Otherwise etcd would lose its majority when this node has left.
         """
         context, view = self._context, self._context.view
         others = {n for n in view.authority.up() if n != context.node and not view.node_intent(n).stopping}
@@ -123,11 +122,11 @@ class LightWitnessTask:
             log.warning("light witness", detail="the other node has not taken this one's vote away in time")
 
     async def forbids_start(self) -> bool:
-        """Return True if this node's database member must not be started.
+        """Return True if this node's etcd member must not start.
 
-        The start is forbidden if this node's member would be the only voter, but the record of the light witness names
-        the other node. That can happen after a forced start. If the light witness does not answer, the start is
-        allowed, because the survivor of a failure must be able to restart.
+        That is the case if it would be the only voter although the light witness's record names the other node, which
+        can happen after a forced start. If the witness does not respond, the start is allowed: the survivor of a
+        failure must be able to restart.
         """
         kind = light_kind(self._context.quorum_spec)
         if kind is None:
@@ -148,7 +147,7 @@ class LightWitnessTask:
     # ---------------------------------------------------------------- running
 
     async def run(self) -> None:
-        """Check the light witness and the votes, and do each step that is due. Never returns."""
+        """Poll the light witness and the votes, and take each step that is due. Never returns."""
         try:
             while True:
                 try:
@@ -170,7 +169,7 @@ class LightWitnessTask:
         spec, temporary_member = self._context.quorum_spec, self._temporary_member
         kind = light_kind(spec)
         if not temporary_member.nothing_runs and (temporary_member.replaced_node is None or kind is None):
-            await temporary_member.end()  # a former service left this member, or it has not ended yet
+            await temporary_member.end()  # left by a previous daemon, or still exiting
             return CHECK_OFTEN_S
         if kind is None:
             self._access.close()
@@ -199,10 +198,10 @@ class LightWitnessTask:
         return CHECK_INTERVAL_S if settled and is_reported else CHECK_OFTEN_S
 
     async def _act(self, pair: MemberPair, now: float) -> bool:
-        """Do the next step that is due. Return True if there was nothing to do and the database answers."""
+        """Take the next step that is due. Return True if there was nothing to do and the store responds."""
         access, note_file = self._access, self._access.note_file
         if pair.leads and not self._context.replica_updated_at:
-            return False  # the wanted record depends on the database, which was not read yet
+            return False  # the desired record depends on the store, which has not been read yet
         witness_inputs = self._witness_inputs(pair, now)
         if note_file.note.removing and pair.leads and pair.voters == "alone":
             await note_file.note_removal(0)
@@ -237,7 +236,7 @@ class LightWitnessTask:
         return pair.leads and step is None
 
     async def start_temporary_member(self, other: NodeSpec) -> None:
-        """Start a temporary member in the place of the other node's member, and log if that has succeeded."""
+        """Start a temporary member in place of the other node's member, and log the outcome."""
         problem = await self._temporary_member.start(other)
         if problem:
             self._set_reason(f"a temporary member for {with_kind(other.name)} cannot be started: {problem}")
@@ -254,7 +253,7 @@ class LightWitnessTask:
         elif pair.leads:
             await self._members.remove(pair.other, pair.spec, access.note_file)
 
-    # ---------------------------------------------------------------- what is known
+    # ---------------------------------------------------------------- decision inputs
 
     def _witness_inputs(self, pair: MemberPair, now: float) -> WitnessInputs:
         context, access = self._context, self._access
@@ -284,7 +283,7 @@ class LightWitnessTask:
         return max(min(leaderless_s, peer_silent_s), leaderless_s - LEADERLESS_LIMIT_S)
 
     def _has_stopped_using_witness(self) -> bool:
-        """Return True if this node does not use a light witness any more, and has noted that on its disk."""
+        """Return True if this node no longer uses a light witness, and has saved that on its disk."""
         if self._context.quorum_spec.model == "light_witness" or self._temporary_member.replaced_node is not None:
             return False
         return self._context.replica_file.saved.quorum.model != "light_witness"
@@ -297,7 +296,7 @@ class LightWitnessTask:
         known, report = context.view.authority.up().get(context.node), context.report
         if known is None or report is None or report.incarnation != known.record.incarnation:
             return None
-        lost = access.lost_record()  # report it at once, not only when a node needs the record
+        lost = access.lost_record()  # report it immediately, not only when a node needs the record
         record_opened = access.record is not None and access.record.holder != CLOSED and not lost
         return QuorumFact(
             incarnation=known.record.incarnation,
@@ -311,7 +310,7 @@ class LightWitnessTask:
         )
 
     async def _report(self, member: str) -> None:
-        """Write this node's report about the light witness into the database, if the report has changed."""
+        """Write this node's light witness status to the store, if it has changed."""
         context, fact = self._context, self._fact(member)
         known = context.view.authority.up().get(context.node)
         if (

@@ -1,9 +1,8 @@
-"""Give orders to the storage process of the quorum resource, and report the status of this process (design §3).
+"""Send orders to the quorum resource's storage process, and report its status (design §3).
 
-The storage process (`node.quorum.storage_process`) controls the quorum storage. The service computes its order to the
-storage process again with every heartbeat, and whenever the storage process reports. The order depends on the
-configuration in the replica, on the lease, and on whether this node hears another node that is up. `node.etcd.voters`
-changes the vote of the quorum resource.
+The storage process (`node.quorum.storage_process`) controls the quorum storage. The daemon recomputes its order on
+every heartbeat, and whenever the storage process reports. The order depends on the cached configuration, on the lease,
+and on whether this node hears another node that is up. `node.etcd.voters` changes the quorum resource's vote.
 """
 
 from __future__ import annotations
@@ -45,19 +44,19 @@ PROGRESS_S: Final = 1.0
 """Seconds between two requests for the log position of the quorum resource's member."""
 CONNECTION_RETRY_S: Final = 0.05
 NO_STORAGE_PAUSE_S: Final = 0.5
-"""Seconds between two looks at the configuration while there is no quorum resource."""
+"""Seconds between checks of the configuration while there is no quorum resource."""
 
 
 class QuorumStorageConnection:
-    """Connects the service to the storage process, as long as `run` runs.
+    """The daemon's connection to the storage process, maintained by `run`.
 
-    If the connection breaks, it is made again, and the latest order is sent again. `changed` is called after every new
-    status of the storage process, and when the connection breaks.
+    After a disconnect it reconnects and resends the latest order. `changed` is called after every new status, and when
+    the connection breaks.
     """
 
     def __init__(self, path: Path, changed: Callable[[], None]) -> None:
         self.storage_status: StorageProcessStatus | None = None
-        """The last status of the storage process. None if the service is not connected to it."""
+        """The storage process's last status. None while disconnected."""
         self._path = path
         self._changed = changed
         self._writer: asyncio.StreamWriter | None = None
@@ -71,12 +70,12 @@ class QuorumStorageConnection:
                 self._writer.write(quorum_channel.encode(order))
 
     def retire(self) -> None:
-        """Tell the storage process that the cluster does not use the quorum storage any more."""
+        """Notify the storage process that the cluster no longer uses the quorum storage."""
         if self._order is not None:
             self.order(replace(self._order, mode="release", retired=True))
 
     async def run(self) -> None:
-        """Connect to the storage process and read its status. Connect again after a loss. Never returns."""
+        """Connect to the storage process and read its status, reconnecting as needed. Never returns."""
         while True:
             try:
                 reader, self._writer = await asyncio.open_unix_connection(
@@ -98,10 +97,10 @@ class QuorumStorageConnection:
 
 
 class QuorumResourceTask:
-    """Gives orders to the storage process of this node, and reports its status to the cluster."""
+    """Sends orders to this node's storage process, and reports its status to the cluster."""
 
     def __init__(self, context: NodeContext, holder_changed: Callable[[], None]) -> None:
-        """Prepare the connection. `holder_changed` is called when another node controls the quorum storage."""
+        """Set up the task. `holder_changed` is called when control of the quorum storage changes hands."""
         self._context = context
         self._holder_changed = holder_changed
         self.connection = QuorumStorageConnection(context.file_paths.quorum_socket, self._wake)
@@ -117,7 +116,7 @@ class QuorumResourceTask:
 
     @property
     def storage_status(self) -> StorageProcessStatus:
-        """Return the last status of the storage process. Return an empty status if there is no connection."""
+        """The storage process's last status, or an empty one while disconnected."""
         return self.connection.storage_status or StorageProcessStatus()
 
     def _wake(self) -> None:
@@ -126,14 +125,14 @@ class QuorumResourceTask:
     # ---------------------------------------------------------------- running
 
     async def run(self) -> None:
-        """Give orders to the storage process, and report its status to the cluster. Never returns."""
+        """Send orders to the storage process, and report its status to the cluster. Never returns."""
         try:
             while True:
                 self._update_order()
                 if self.storage_status.holder != self._context.storage_holder:
                     self._context.storage_holder = self.storage_status.holder
-                    # The client must learn this at once: if only the quorum resource votes, its member is the whole
-                    # database.
+                    # The etcd client must learn this immediately: if only the quorum resource votes, its member is the
+                    # whole store.
                     self._holder_changed()
                 await self.witness.check(self._context.quorum_spec)
                 await self._report()
@@ -151,7 +150,7 @@ class QuorumResourceTask:
                 self._running.cancel()
 
     async def hand_over(self, limit_s: float = HAND_OVER_LIMIT_S) -> None:
-        """Release the quorum storage, because this node leaves. Wait until another node controls the quorum storage."""
+        """Release the quorum storage because this node is leaving, and wait until another node controls it."""
         self._leaving = True
         others = self._context.view.authority.up().keys() - {self._context.node}
         if not self.storage_status.controls_storage or not others:
@@ -165,7 +164,7 @@ class QuorumResourceTask:
             log.warning("quorum resource", detail="no other node has taken the quorum storage over in time")
 
     async def use_new_authorities(self, limit_s: float) -> None:
-        """Restart the member on the quorum storage, if it runs here, because etcd reads its authorities only once.
+        """Restart the quorum storage's etcd member if it runs here, because etcd reads its CAs only at startup.
 
         This node keeps control of the storage. Wait up to `limit_s` until the new member follows a leader.
         """
@@ -187,7 +186,7 @@ class QuorumResourceTask:
         return f"https://{own.fabric_address}:{own.quorum_client_port}"
 
     def _accepted_authorities(self) -> str:
-        """Return a digest of the authorities in the file that a member reads when it starts."""
+        """Return a digest of the CA file that a member reads at startup."""
         if not self._authorities:
             with contextlib.suppress(OSError):  # no member can start without this file
                 accepted = (self._context.file_paths.pki / "node-ca.pem").read_bytes()
@@ -225,7 +224,7 @@ class QuorumResourceTask:
         self.connection.order(self._order(spec, own, mode))
 
     def _end_storage_process(self) -> None:
-        """End the storage process as soon as it has released the storage, which the cluster does not use any more."""
+        """Stop the storage process as soon as it has released the storage that the cluster no longer uses."""
         self.connection.retire()
         if self.storage_status.controls_storage:
             return
@@ -282,7 +281,7 @@ class QuorumResourceTask:
     # ---------------------------------------------------------------- reporting
 
     async def _report(self) -> None:
-        """Write the status of the storage process into the database, if the status has changed."""
+        """Write the storage process's status to the store, if it has changed."""
         context = self._context
         member = context.view.authority.up().get(context.node)
         storage_status = (
@@ -295,7 +294,7 @@ class QuorumResourceTask:
         if storage_status is None and self._running is None and reported is not None and reported.controls_storage:
             storage_status = (
                 StorageProcessStatus()
-            )  # the storage process has released everything and ended, so it cannot report that itself
+            )  # the storage process has released everything and exited, so it cannot report that itself
         if (
             member is None
             or storage_status is None

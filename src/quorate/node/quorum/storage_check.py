@@ -1,4 +1,4 @@
-"""Check if a disk or folder can be a quorum storage, before it is configured."""
+"""Check whether a disk or directory can be a quorum storage, before it is configured."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from quorate.ports.quorum_storage import StorageLost
 
 
 async def quorum_storage_problems(kind: StorageKind, path: str, *, limit_s: float) -> tuple[Problem, ...]:
-    """Return everything that makes a disk or folder unfit as a quorum storage, as this node reaches it.
+    """Return the problems that make a disk or directory unfit as quorum storage, as seen from this node.
 
-    The check mounts and claims nothing, and leaves nothing on the storage.
+    The check mounts nothing, claims nothing, and leaves nothing on the storage.
     """
     if kind != "directory" and kind != "block_device":  # noqa: PLR1714 - so that the type is narrowed
         return ()

@@ -1,15 +1,13 @@
-"""Run the storage process: claim the quorum storage, and run a database member on it (design §3).
+"""The storage process: claim the quorum storage, and run an etcd member on it (design §3).
 
-The service gives orders to the storage process, and `core.quorum.storage_claims` decides its steps. The storage process
-is a child of the sentinel, not of the service. So a restart of the service costs no vote, and a storage that hangs
-affects no other process.
+The daemon sends it orders, and `core.quorum.storage_claims` decides its steps. It is a child of the sentinel, not of
+the daemon. So a daemon restart costs no vote, and hung storage affects no other process.
 
-The database member inherits the lock or the mount of the quorum storage, and the kernel kills the member when the
-storage process ends. When the storage process is stopped, it first ends the member, then gives up the claim, and then
-closes its socket.
+The etcd member inherits the storage's lock or mount, and the kernel kills the member when the storage process exits. On
+shutdown, the storage process stops the member, releases the claim, and closes its socket, in that order.
 
-The storage process does only one action at a time. Between two actions, it waits until the next action is due,
-an order comes, or the member ends.
+It performs one action at a time. In between, it waits until the next action is due, an order arrives, or the member
+exits.
 """
 
 from __future__ import annotations
@@ -52,20 +50,19 @@ from quorate.wire.lease_page import BadLeasePage, LeaseReader
 from quorate.wire.quorum_channel import DATA_FOLDER, StatusChanges, StorageOrder
 
 NOTE_INTERVAL_S: Final = 5.0
-"""Seconds between two writes of the newest log position to this node's disk.
+"""Seconds between saves of the newest log position to this node's disk.
 
-An older copy of the storage is detected even if the noted log position is some seconds old.
-"""
+Rolled-back storage is detected even if the saved position is a few seconds old."""
 MEMBER_LIMIT_S: Final = 3.0
-"""Seconds after SIGTERM until a member that has not ended is killed."""
+"""Seconds between SIGTERM and SIGKILL for the member."""
 OVER_WITH_A_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
-"""The problems that are over when another node of the cluster has claimed the storage."""
+"""The problems that are resolved once another node of the cluster has claimed the storage."""
 
 
 class QuorumMember:
-    """Starts and ends the process of the database member that lies on the quorum storage.
+    """Starts and stops the process of the etcd member on the quorum storage.
 
-    At most one such process runs at a time. `ended` is called when the process has ended, for any reason.
+    At most one such process runs at a time. `ended` is called when it has exited, for any reason.
     """
 
     def __init__(self, ended: Callable[[], None]) -> None:
@@ -80,29 +77,23 @@ class QuorumMember:
 
     @property
     def running(self) -> bool:
-        """Return True if the member's process was started and has not ended."""
+        """True if the member's process has been started and has not exited."""
         return self._process is not None
 
     async def start(self, argv: tuple[str, ...], folder: Path, descriptors: tuple[int, ...]) -> None:
-        """Start the member's process.
-
-        The member inherits the descriptors, and the kernel kills the member when the storage process ends.
-        """
+        """Start the member's process. It inherits `descriptors`, and is killed when the storage process exits."""
         words = [word.replace(DATA_FOLDER, str(folder)) for word in argv]
         self._started_at, self.name = boot_time_s(), folder.name
         self._process = await start_owned(words, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
     async def end(self, *, limit_s: float) -> None:
-        """End the member's process, with SIGKILL after `limit_s`, and wait until it has ended.
-
-        If no member runs, nothing is done.
-        """
+        """Stop the member's process if it runs, with SIGKILL after `limit_s`, and wait for its exit."""
         process, watch = self._process, self._watch
         if process is None or watch is None:
             return
         await end_owned(process, limit_s)
-        await watch  # without a limit: the storage must not be released while the member can still write
+        await watch  # no timeout: the storage must not be released while the member can still write
 
     async def _wait(self, process: asyncio.subprocess.Process) -> None:
         await process.wait()
@@ -112,20 +103,19 @@ class QuorumMember:
 
 
 class StorageNote(Value, frozen=True, kw_only=True):
-    """Stores the newest log position that this node has seen on the quorum storage at `path`."""
+    """The newest log position that this node has seen on the quorum storage at `path`."""
 
     path: str = ""
     term: int = 0
     index: int = 0
     created: str = ""
-    """The member whose data folder this node has created.
+    """The member whose data directory this node has created.
 
-    The data folder of a member is created only once, because a member that comes back empty has forgotten its votes.
-    """
+    It is created only once, because a member that comes back empty has forgotten its votes."""
 
 
 class QuorumStorageProcess:
-    """Carries out the service's orders for the quorum storage."""
+    """Executes the daemon's orders for the quorum storage."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         self._file_paths = file_paths
@@ -151,7 +141,7 @@ class QuorumStorageProcess:
         self._can_run = False
 
     async def run(self) -> None:
-        """Carry out orders until SIGTERM. Then end the member, release the quorum storage, and return."""
+        """Execute orders until SIGTERM. Then stop the member, release the quorum storage, and return."""
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._end)
@@ -194,13 +184,13 @@ class QuorumStorageProcess:
         if self._storage_control is not None:
             self._storage_control.mode = "release" if self._ending or not (same or self._order is order) else order.mode
         if self._order is order and (self._note.path != order.path or not order.known):
-            # If the cluster has no member on this storage, it can be a new folder with the name of a former storage.
+            # If the cluster has no member on this storage, it may be a new directory with the name of a previous
+            # storage.
             self._note = StorageNote(path=order.path)
 
     def _open(self, order: StorageOrder) -> None:
         timings = PROFILES[order.profile]
-        # A renewal that hangs must be given up while there is still time to end the member within the length of a
-        # lease.
+        # A hung renewal must time out early enough to stop the member within one lease duration.
         limit_s = timings.lease_s - 2 * timings.heartbeat_s
         self._storage = open_storage(order.kind, Path(order.path), limit_s=limit_s)
         try:
@@ -218,7 +208,7 @@ class QuorumStorageProcess:
             return
         if self._member.running and self._server.storage_status.authorities != order.authorities:
             _log("the database member of the quorum resource is restarted, so that it accepts the new keys")
-            await self._end_member(storage_control, 0.0)  # etcd can hang when it is asked to end; a kill loses no data
+            await self._end_member(storage_control, 0.0)  # etcd can hang in a graceful stop; a kill loses no data
         if self._member.running and order.member not in {"", self._member.name}:
             _log("the database member of the quorum resource is ended: the cluster has replaced it")
             await self._end_member(storage_control, 0.0)  # if it was removed while it started, it never learns of that
@@ -308,7 +298,7 @@ class QuorumStorageProcess:
         _log(f"this node controls the quorum storage {order.path}")
         self._update_status(controls_storage=True, reached=True, holder=order.node, code="", problem="", remedy="")
         if boot_time_s() >= sent_at + storage_control.timings.heartbeat_s:
-            await self._renew(storage_control, order)  # a slow mount can take longer than the claim counts
+            await self._renew(storage_control, order)  # a slow mount can outlast the claim
 
     async def _renew(self, storage_control: StorageControl, order: StorageOrder) -> None:
         assert self._control is not None
@@ -326,19 +316,17 @@ class QuorumStorageProcess:
     def _data_in_doubt(self, storage_control: StorageControl, order: StorageOrder) -> bool:
         """Return True if the storage must be checked for the member's data.
 
-        The storage is checked only while no member runs. A storage that hangs during this check must never delay the
-        end of a member.
+        It is checked only while no member runs, so that hung storage never delays stopping a member.
         """
         if self._control is None or storage_control.runs or not order.member:
             return False
         return self._has_data is None or boot_time_s() >= self._check_data_at
 
     async def _check_data(self, storage_control: StorageControl, order: StorageOrder) -> None:
-        """Check if the storage has the member's data.
+        """Check whether the storage has the member's data.
 
-        A member that ran before and has lost its data can never be started again, so its vote must be removed. Only an
-        answer of the storage proves the loss: a storage that is merely unreachable still has all data when it comes
-        back.
+        A member that ran before and has lost its data can never start again, so its vote must be removed. Only a
+        response from the storage proves the loss: unreachable storage still has all its data when it returns.
         """
         assert self._control is not None
         self._check_data_at = boot_time_s() + storage_control.timings.lease_s
@@ -421,7 +409,7 @@ class QuorumStorageProcess:
         self._update_status(runs=True, authorities=order.authorities)
 
     async def _end_member(self, storage_control: StorageControl, limit_s: float) -> None:
-        """End the member. If its writes hang, as on NFS, even a killed member ends only when they return.
+        """Stop the member. If its writes hang, as on NFS, even a killed member exits only when they return.
 
         Meanwhile another node can take the storage, and the cluster must look for the member there.
         """
@@ -453,7 +441,7 @@ class QuorumStorageProcess:
             _log(f"{changes.get('problem', code)}; {changes.get('remedy', '')}")
         self._server.update_status(**changes)
 
-    # ---------------------------------------------------------------- what was seen
+    # ---------------------------------------------------------------- saved log position
 
     def _note_progress(self, progress: Progress) -> None:
         if (progress.term, progress.index) <= (self._note.term, self._note.index):
@@ -479,7 +467,7 @@ def _log(text: str) -> None:
 
 
 def main() -> int:
-    """Run the storage process until the sentinel ends it."""
+    """Run the storage process until the sentinel stops it."""
     os.umask(0o077)
     asyncio.run(QuorumStorageProcess(FilePaths.from_environment()).run())
     return 0

@@ -1,4 +1,4 @@
-"""Open the socket on which the storage process receives orders from the service and reports its status."""
+"""The socket on which the storage process receives orders from the daemon and reports its status."""
 
 from __future__ import annotations
 
@@ -14,10 +14,7 @@ from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
 
 
 class QuorumStorageServer:
-    """Receives the service's orders, and sends the status of the storage process.
-
-    `heard` is called after each order.
-    """
+    """Receives the daemon's orders and sends the storage process's status. `heard` is called after each order."""
 
     def __init__(self, path: Path, heard: Callable[[], None]) -> None:
         self.order: StorageOrder | None = None
@@ -48,7 +45,7 @@ class QuorumStorageServer:
         self._path.unlink(missing_ok=True)
 
     def update_status(self, **changes: Unpack[channel.StatusChanges]) -> None:
-        """Change the status of the storage process, and send the status to the service if it differs."""
+        """Update the storage process's status, and send it to the daemon if it has changed."""
         storage_status = replace(self.storage_status, **changes)
         if storage_status == self.storage_status:
             return
@@ -64,7 +61,7 @@ class QuorumStorageServer:
                 self.order = decode(line, StorageOrder)
                 self._heard()
         except (OSError, ValueError):
-            pass  # the service connects again
+            pass  # the daemon reconnects
         finally:
             self._writers.discard(writer)
             writer.close()

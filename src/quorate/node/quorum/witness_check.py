@@ -1,6 +1,6 @@
-"""Check once a second if the cluster's witness host answers this node.
+"""Check once a second that this node can reach the cluster's witness host.
 
-The result of the check has the same form as the status of the storage process.
+The result has the same form as the storage process's status.
 """
 
 from __future__ import annotations
@@ -23,22 +23,22 @@ from quorate.wire.quorum_channel import StorageProcessStatus
 
 CHECK_INTERVAL_S: Final = 1.0
 MAX_MISSES: Final = 2
-"""Number of missing answers in a row after which the witness host counts as unreachable."""
+"""The number of consecutive missed responses after which the witness host counts as unreachable."""
 
 
 class WitnessCheck:
-    """Checks if the witness host answers this node. `storage_status` is None until the host was asked once."""
+    """Polls the witness host. `storage_status` is None until the first request."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         self.storage_status: StorageProcessStatus | None = None
         self.problem: Problem | None = None
-        """A warning if the witness host has not renewed its certificate in time. None if there is no such problem."""
+        """A warning if the witness host has not renewed its certificate in time, or None."""
         self._file_paths = file_paths
         self._peers: Peers | None = None
         self._next_check_at = 0.0
         self._missed = 0
         self._member = ""
-        """The database member that `storage_status` is about."""
+        """The etcd member that `storage_status` describes."""
 
     async def aclose(self) -> None:
         """Close the connection to the witness host."""
@@ -47,7 +47,7 @@ class WitnessCheck:
             self._peers = None
 
     async def check(self, spec: QuorumSpec) -> None:
-        """Ask the witness host for its status, if the next check is due."""
+        """Query the witness host's status, if the next check is due."""
         if spec.kind != "witness":
             self.storage_status = self.problem = None
             return
@@ -71,7 +71,7 @@ class WitnessCheck:
                 )
             return
         self._missed = 0
-        end = (await in_thread(read_certificate, answer.certificate)).expires_at  # it may have to load its library
+        end = (await in_thread(read_certificate, answer.certificate)).expires_at  # may import a large library
         expires_soon = (end - dt.datetime.now(dt.UTC)).days < WARN_DAYS
         self.problem = warning("witness_certificate_expires", where="quorum", at=end.date()) if expires_soon else None
         # If the witness host has no member yet, or has lost its data, it reports that itself.
@@ -84,7 +84,7 @@ class WitnessCheck:
 
 
 async def witness_problems(file_paths: FilePaths, address: str) -> tuple[Problem, ...]:
-    """Return why this address cannot be the cluster's witness host, as this node reaches it."""
+    """Return why this address cannot be the cluster's witness host, as seen from this node."""
     async with contextlib.aclosing(Peers(tls_context(file_paths.pki))) as peers:
         try:
             await peers.ask(address)

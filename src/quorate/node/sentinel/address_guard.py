@@ -1,9 +1,9 @@
-"""Block the addresses of resources with the kernel's packet filter when the node's lease is over (design §2 b).
+"""Block the resources' addresses in the kernel's packet filter when the node's lease expires (design §2 b).
 
-If the address guard fails, the sentinel logs the failure. Without it, an address is only removed a moment after
-the end of the lease, together with the other resources.
+A failure of the address guard is only logged. Without it, an address is removed shortly after the lease expires,
+together with the other resources.
 
-The sentinel loads this module, so this module uses only Python's standard library and netlink.
+The sentinel imports this module, so it uses only the standard library and netlink.
 """
 
 from __future__ import annotations
@@ -22,10 +22,7 @@ TABLE: Final = "quorate"
 
 
 class SentinelAddressGuard:
-    """Controls the address guard for the sentinel.
-
-    A node has no address guard if the sentinel is not root, or if the settings switch it off.
-    """
+    """Controls the address guard for the sentinel. There is none without root, or if the settings disable it."""
 
     def __init__(self, holdings: Holdings, *, wanted: bool) -> None:
         self._holdings = holdings
@@ -42,16 +39,13 @@ class SentinelAddressGuard:
 
     @property
     def table(self) -> str:
-        """Return the name of the address guard's tables, which resource hosts need to add addresses.
-
-        "" means that there is no address guard.
-        """
+        """The name of the guard's nftables tables, which resource hosts need to add addresses; "" without a guard."""
         return TABLE if self._guard is not None else ""
 
     def renew(self, until: float) -> None:
-        """Let the protected addresses answer until `until`, a boot time in seconds.
+        """Allow traffic for the protected addresses until `until`, in seconds since boot.
 
-        If somebody removed the address guard, install it again with all protected addresses.
+        If the guard's tables were removed, reinstall them with all protected addresses.
         """
         left_ms = int((until - boot_time_s()) * 1000)
         if self._guard is None or left_ms <= 0:

@@ -1,10 +1,10 @@
-"""Let the OCF agents of a node without a lease undo what they have changed (decision 0270).
+"""Run `stop` of the OCF agents on a node that has lost its lease (decision 0270).
 
-The sentinel cannot remove the addresses, routes or links of an agent. It starts a resource host that takes no commands,
-and only calls `stop`. The exit status 0 of this host is the only proof. No timeout replaces it, and the watchdog gets
-no signal meanwhile.
+The sentinel cannot remove an agent's addresses, routes or links. It starts a resource host that takes no commands and
+only calls `stop`. That host's exit status 0 is the only proof. No timeout replaces it, and the watchdog is not fed
+meanwhile.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ from quorate.runtime.own_programs import python_module
 NAME: Final = "agent-stop"
 FIRST_PAUSE_S: Final = 1.0
 LONGEST_PAUSE_S: Final = 30.0
-"""The pause after a failed attempt doubles up to so many seconds."""
+"""The maximum of the exponential backoff after a failed attempt."""
 
 
 class AgentStop:
-    """Runs the process that stops agents, one at a time, and remembers which agents it has stopped."""
+    """Runs one agent-stopping process at a time, and remembers which agents it has stopped."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         self.children = Children(file_paths.log, lambda _: None, self._ended)
@@ -47,11 +47,11 @@ class AgentStop:
 
     @property
     def is_due(self) -> bool:
-        """True if no attempt runs, and the pause after a failed one is over."""
+        """True if no attempt is running, and the backoff after a failed one has passed."""
         return not self.children.running() and boot_time_s() >= self._next_at
 
     def begin(self, resources: Iterable[str]) -> None:
-        """Begin to stop these resources in this order. None of their processes may be left."""
+        """Start stopping these resources in this order. All their processes must have exited."""
         paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
         self._stopping, self._next_at = frozenset(left), boot_time_s() + FIRST_PAUSE_S
         argv = (
@@ -74,7 +74,7 @@ class AgentStop:
             self._next_at, self._pause_s = boot_time_s() + self._pause_s, min(2 * self._pause_s, LONGEST_PAUSE_S)
 
     def forget(self, *, has_hosts: bool) -> None:
-        """Forget all stops, because resources may start again. `has_hosts` is True if their resource hosts go on."""
+        """Forget all stops, because resources may start again. `has_hosts` is True if their resource hosts survive."""
         self.children.end(NAME, signal.SIGKILL)
         for resource in () if has_hosts else self._stopped:
             mark_path(self._paths.hosts, resource).unlink(missing_ok=True)  # the next host need not stop it again

@@ -1,9 +1,9 @@
-"""Cause a failure on purpose: kill processes, or isolate this node for some seconds (decision 0189).
+"""Inject a failure for a drill: kill processes, or isolate this node for some seconds (decision 0189).
 
-The kernel itself ends the isolation: each blocked address times out, also if no process of Quorate runs any more. The
-empty table of the packet filter is removed afterwards, at the latest when the sentinel starts again.
+The kernel itself lifts the isolation: each blocked address times out, even if no Quorate process is left. The empty
+nftables table is removed afterwards, at the latest when the sentinel restarts.
 
-The sentinel loads this module, so this module uses only Python's standard library and netlink.
+The sentinel imports this module, so it uses only the standard library and netlink.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ MAX_ISOLATION_MS: Final = 120_000
 
 
 class DrillRunner:
-    """Carries out drills on this node, and removes what they leave."""
+    """Executes drills on this node and cleans up after them."""
 
     def __init__(self, holdings: Holdings) -> None:
-        """Remove the packet filter of a drill during which the former sentinel ended."""
+        """Remove any packet filter that a previous sentinel left during a drill."""
         self._holdings = holdings
         self._ends_at = 0.0
         self._remove_filter()
 
     def carry_out(self, drill: CarryOutDrill, peers: Collection[str], now: float) -> None:
-        """Cause the failure. `peers` are all addresses of the other nodes."""
+        """Inject the failure. `peers` are all addresses of the other nodes."""
         match drill.kind:
             case "crash":
                 log(f"drill: the processes of resource {drill.resource} are killed")

@@ -1,9 +1,9 @@
-"""Keep the kernel's routes to the fabric addresses of the other nodes up to date (design §3).
+"""Keep the kernel's routes to the other nodes' fabric addresses up to date (design §3).
 
 `core.network.routes` chooses the network for each route. When heartbeats show that a path is lost, the route moves to
 another network.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -49,10 +49,7 @@ class FabricRoutes:
             self._problem_log.clear("routes to fabric addresses")
 
     def close(self) -> None:
-        """Remove the node's own fabric address after a clean end.
-
-        The routes to other nodes can stay, because they have no effect without this address.
-        """
+        """Remove the node's own fabric address after a clean shutdown. The routes have no effect without it."""
         if self._routes is not None:
             with contextlib.suppress(OSError):
                 self._routes.disown(self._own)

@@ -1,13 +1,13 @@
 """Freeze the groups that allow it while this node has no lease, and thaw them later (design §4 rule 15).
 
-One control group has all resource hosts, their process helpers and their programs. The sentinel freezes it as a whole.
-So no code of a resource type runs without a lease, and a program that is just starting is frozen, too. Then the
-sentinel removes all service addresses, freezes the systemd units, and ends everything of the other groups.
+One cgroup contains all resource hosts, their process helpers and their programs. The sentinel freezes it as a whole. So
+no resource type's code runs without a lease, and a program that is just starting is frozen too. Then the sentinel
+removes all virtual IPs, freezes the systemd units, and kills everything of the other groups.
 
-A resource host that runs without a lease always ends its resources. So whoever thaws this control group too early only
-lets the hosts kill their programs.
+A resource host that runs without a lease always kills its resources. So thawing this cgroup too early only makes the
+hosts kill their programs.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -41,25 +41,25 @@ from quorate.wire.holdings import (
 from quorate.wire.lease_page import LeaseWriter, address_lifetime_s
 
 FREEZES: Final = "the lease expired; frozen groups"
-"""The first words of the log line about a suspension."""
+"""The prefix of the log line about a suspension."""
 CHECK_S: Final = 0.01
-"""Seconds between two checks that everything is frozen or has ended."""
+"""Seconds between checks that everything is frozen or dead."""
 SEARCH_S: Final = 1.0
-"""Seconds between two searches for processes that have left the frozen control group."""
+"""Seconds between scans for processes that have left the frozen cgroup."""
 FEW_ADDRESSES: Final = 50
-"""So many addresses are removed more quickly than the address guard confirms that they are blocked."""
+"""Up to this many addresses, removing them is faster than having the address guard block them."""
 
 _PROGRAMS: Final = (ProcessHolding, ControlGroupHolding, UnitHolding)
 
 
 class CannotSuspend(OSError):
-    """Something is neither frozen nor ended, so the whole incarnation must end. The text says what."""
+    """Something is neither frozen nor dead, so the whole incarnation must be terminated. The message says what."""
 
 
 class Freezer:
-    """Carries out the effects of a suspension. `group` is the control group of the resource hosts and their programs.
+    """Executes the effects of a suspension. `group` is the cgroup of the resource hosts and their programs.
 
-    All methods raise OSError if something may still run. The caller must then end the incarnation.
+    All methods raise OSError if something may still be running. The caller must then terminate the incarnation.
     """
 
     def __init__(
@@ -74,7 +74,7 @@ class Freezer:
         self._kept: dict[str, tuple[str, ...]] = {}
         """The resources of each group that stays frozen."""
         self._ending: dict[Holding, int] = {}
-        """What is being ended, each with the handle that shows when to try again."""
+        """The handles being terminated, each with a descriptor that becomes readable when it is time to retry."""
         self._removed: set[AddressHolding] = set()
         self._lost_routes: list[StaticRoute] = []
         """The routes that the kernel has deleted or changed together with the removed addresses."""
@@ -84,12 +84,12 @@ class Freezer:
         self._check_at = self._search_at = 0.0
 
     def learn(self, groups: Iterable[GroupLimit]) -> None:
-        """Take the resources of each group that may run on this node."""
+        """Set the resources of each group that may run on this node."""
         self._resources_of = {one.group: one.resources for one in groups}
 
     @property
     def is_frozen(self) -> bool:
-        """True from the beginning of a suspension until its end."""
+        """True during a suspension."""
         return self._frozen_at is not None
 
     def deadline(self) -> float | None:
@@ -99,10 +99,10 @@ class Freezer:
     # ---------------------------------------------------------------- freezing
 
     def suspend(self, order: Suspend, *, block_addresses: Callable[[], bool]) -> None:
-        """Freeze the groups of `order`, and begin to end everything else. The kernel kills the sentinel if it is late.
+        """Freeze the groups of `order`, and start killing everything else. The kernel kills the sentinel if it is late.
 
-        `block_addresses` returns True if the address guard blocks all addresses. It can take 50 ms, and the resource
-        hosts do not wait so long for the freeze.
+        `block_addresses` returns True if the address guard blocks all addresses. It can take 50 ms, which is longer
+        than the resource hosts wait for the freeze.
         """
         self._kept = {group: self._resources_of.get(group, ()) for group in order.groups}
         with kernel.killed_at(order.by):
@@ -127,14 +127,14 @@ class Freezer:
         log(f"{FREEZES}: {len(self._kept)}; all other groups are ended")
 
     def keep_only(self, groups: frozenset[str]) -> None:
-        """Begin to kill all frozen groups but these."""
+        """Start killing all frozen groups except these."""
         log(f"frozen groups that have reached suspend_limit_s and are killed: {len(self._kept.keys() - groups)}")
         self._kept = {group: resources for group, resources in self._kept.items() if group in groups}
         self._end_others(self._holdings.held)
         self._is_settled = False
 
     def check(self, now: float) -> None:
-        """Report when everything is frozen or has ended. From then on, make sure that it stays so."""
+        """Report once everything is frozen or dead, and from then on verify that it stays so."""
         if not self.is_frozen or now < self._check_at:
             return
         self._check_at = now + (CHECK_S if self._kept or not self._is_settled else SEARCH_S)  # nothing else could run
@@ -149,7 +149,7 @@ class Freezer:
         self._end_others([held for held, handle in list(self._ending.items()) if self._is_due(held, handle)])
         if self._ending or not all(map(control_groups.is_frozen, folders)):
             return
-        self._stop_programs()  # a resource host can have acted until it stood still
+        self._stop_programs()  # a resource host may have acted until it was frozen
         self._remove_addresses()
         self._end_others(self._holdings.held)
         if not self._ending and all(control_groups.is_frozen(_folder_of(held)) for held in self._frozen_units):
@@ -164,12 +164,12 @@ class Freezer:
         self._end_others([held for held in self._holdings.held if isinstance(held, _PROGRAMS)])
 
     def _give_up(self, holdings: Iterable[Holding]) -> None:
-        """Take the groups of these holdings out of the suspension."""
+        """Exclude the groups of these handles from the suspension."""
         resources = {self._holdings.resources.get(held) for held in holdings}
         self._kept = {group: own for group, own in self._kept.items() if resources.isdisjoint(own)}
 
     def _freeze(self, held: Holding, inside: set[int]) -> bool:
-        """Freeze a holding that is outside of the frozen control group. Return False if it must end instead."""
+        """Freeze a handle that is outside the frozen cgroup. Return False if it must be terminated instead."""
         match held:
             case AddressHolding():
                 return True
@@ -187,7 +187,7 @@ class Freezer:
                 return False
 
     def _require_nothing_outside(self, inside: set[int]) -> None:
-        """Raise CannotSuspend if a frozen process has a child in another control group, for example after `su`."""
+        """Raise CannotSuspend if a frozen process has a child in another cgroup, for example after `su`."""
         if left := next(filter(self._runs_outside, children_of(inside)), None):
             raise CannotSuspend(f"process {left} has left the control group of its resource")
 
@@ -205,7 +205,7 @@ class Freezer:
         return [held for held in self._holdings.held if self._holdings.resources.get(held) in kept]
 
     def _end_others(self, holdings: Iterable[Holding]) -> None:
-        """Begin to end those of these holdings that do not stay frozen."""
+        """Start terminating those of these handles that do not stay frozen."""
         kept = set(self._of_kept())
         for held in in_ending_order(holdings):
             if held not in kept and held not in self._ending and not isinstance(held, AddressHolding):
@@ -221,12 +221,12 @@ class Freezer:
         close_handle(self._ending.pop(held))
         return True
 
-    # ---------------------------------------------------------------- the end of a suspension
+    # ---------------------------------------------------------------- resuming
 
     def resume(self, by: float) -> None:
-        """Add the addresses and their routes, and thaw the groups. The kernel kills the sentinel if it is late.
+        """Restore the addresses and their routes, and thaw the groups. The kernel kills the sentinel if it is late.
 
-        The resource hosts are thawed before the units, because they end the units if the sentinel hangs.
+        The resource hosts are thawed before the units, because they kill the units if the sentinel hangs.
         """
         assert self._frozen_at is not None
         self._holdings.forget_stops(has_hosts=True)
@@ -250,10 +250,10 @@ class Freezer:
         self._forget()
 
     def kill_all(self) -> None:
-        """Kill everything in the control group if it is frozen. The caller ends the holdings."""
+        """Kill everything in the cgroup if it is frozen. The caller terminates the handles."""
         if not control_groups.is_thawed(self._group) or self.is_frozen:
             control_groups.kill_processes_in(self._group)
-            control_groups.freeze(self._group, frozen=False)  # a killed process runs no code of its own any more
+            control_groups.freeze(self._group, frozen=False)  # a killed process runs no more user code
         self._forget()
 
     def _forget(self) -> None:

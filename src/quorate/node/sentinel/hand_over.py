@@ -1,8 +1,8 @@
-"""Hand the state of a running sentinel over to its next program (decision 0194).
+"""The state that a running sentinel hands over when it re-executes itself (decision 0194).
 
-`next_program` explains how the program is replaced. This module defines the file with the state. The state consists of
-messages that releases exchange anyway, and of plain values, so that the next release can read it. The sentinel loads
-this module, so this module uses only Python's standard library.
+`next_program` explains the re-exec. This module defines the state file. It contains only plain values and messages that
+releases exchange anyway, so that the next release can read it. The sentinel imports this module, so it uses only the
+standard library.
 """
 
 from __future__ import annotations
@@ -24,15 +24,14 @@ from quorate.wire import heartbeat as frames
 from quorate.wire import sentinel_channel as channel
 
 SOCKETS_LIMIT: Final = 250
-"""The most sockets that are handed over. The kernel passes on at most 253 with one message.
+"""The maximum number of sockets handed over. The kernel passes at most 253 in one message.
 
-The owners of further sockets connect again, and then report everything again.
-"""
+The peers of any further sockets reconnect and report everything again."""
 FORMAT: Final = 2
-"""The format of the file. A program that knows another format refuses the state, so the former program stays."""
+"""The file's format version. A release with another format rejects the state, so the running release stays."""
 
 Settings = channel.Peers | channel.Pace | SuspendLimits
-"""The messages that the service sends only when their content changes."""
+"""The messages that the daemon sends only when their content changes."""
 
 
 class BadHandOver(ValueError):
@@ -41,47 +40,47 @@ class BadHandOver(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class EndOfNode:
-    """Says if and how the node is being stopped."""
+    """Whether and how the node is being stopped."""
 
     limit_at: float = 0.0
-    """Until when the service can stop the node, in seconds since boot; 0.0 if the node is not being stopped."""
+    """The deadline for the daemon to stop the node, in seconds since boot; 0.0 if the node is not stopping."""
     begun: bool = False
-    """True if the sentinel is ending all processes."""
+    """True if the sentinel is terminating all processes."""
     exit_status: int = 0
     archive_suffix: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class HandOver:
-    """Holds everything that the next program of the sentinel needs."""
+    """Everything that the sentinel needs after a re-exec."""
 
     loop: LoopState
     messages: tuple[Settings, ...]
-    """The last messages of the service about the peers, their timings, and the groups."""
+    """The daemon's last messages about the peers, their timings, and the groups."""
     children: tuple[FormerChild, ...]
     heartbeat_sockets: tuple[HeartbeatSocket, ...]
     service: int
-    """The open connection to the service, or -1."""
+    """The descriptor of the connection to the daemon, or -1."""
     hosts: tuple[int, ...]
-    """The open connections to the resource hosts."""
+    """The descriptors of the connections to the resource hosts."""
     lock: int
-    """The open lock file, which stays locked."""
+    """The descriptor of the lock file, which stays locked."""
     end: EndOfNode
     routes: dict[int, str]
     """The network over which this node reaches the fabric address of each other node."""
     request: str = ""
-    """The id of the request to replace the program."""
+    """The ID of the re-exec request."""
     stand_in: int = 0
-    """The process id of the stand-in, which ends now."""
+    """The PID of the stand-in, which now exits."""
 
     def descriptors(self) -> tuple[int, ...]:
-        """Return all open files that the next program takes over."""
+        """Return all file descriptors that are handed over."""
         heartbeats = (one.descriptor for one in self.heartbeat_sockets)
         return tuple(one for one in (self.lock, self.service, *heartbeats, *self.hosts) if one >= 0)
 
 
 def renumbered(state: HandOver, numbers: Mapping[int, int], request: str, stand_in: int) -> HandOver:
-    """Return the state with other numbers of its open files. Files without a new number are left out."""
+    """Return the state with its descriptors mapped through `numbers`. Unmapped descriptors are dropped."""
     return replace(
         state,
         heartbeat_sockets=tuple(

@@ -1,4 +1,4 @@
-"""Summarize for the service what the sentinel knows about its peers. The sentinel loads this module."""
+"""Summarize for the daemon what the sentinel knows about its peers. The sentinel imports this module."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Put messages for peers into datagrams, and judge the datagrams that arrive (design §4).
+"""Build the datagrams for peers, and validate those that arrive (design §4).
 
-`PeerSessions` decides which datagrams prove that a peer lives, and `PeerPaths` measures the paths. This module calls
-both classes. It has no sockets and no clock, so that the simulator can also use it.
+`PeerSessions` decides which datagrams prove that a peer is alive, and `PeerPaths` measures the paths. This module calls
+both. It has no sockets and no clock, so the simulator can use it too.
 """
 
 from __future__ import annotations
@@ -15,24 +15,22 @@ from quorate.wire.heartbeat import Frame
 
 
 class HeartbeatExchange:
-    """Makes and judges the datagrams of one sentinel. All times are boot times of this node in seconds."""
+    """Builds and validates one sentinel's datagrams. All times are this node's seconds since boot."""
 
     def __init__(self, sessions: PeerSessions, paces: Paces) -> None:
         self.sessions = sessions
         self.paths = PeerPaths(paces)
         self.seen_logs: dict[int, MemberLog] = {}
-        """For each node, the newest log position of its database member that this node has seen."""
+        """The newest log position that this node has seen of each node's etcd member."""
         self.own_log_seen: dict[int, MemberLog] = {}
-        """For each other node, the newest log position of this node's database member that the other node has reported
-        as seen."""
+        """For each peer, the newest log position of this node's etcd member that the peer reports having seen."""
         self.refused_at: dict[int, float] = {}
-        """For each node that refuses this machine because another machine has the same identity: when it last refused.
-        """
+        """When each node last refused this machine because another machine has the same identity."""
 
     # ---------------------------------------------------------------- sending
 
     def acknowledgement_frame(self, node: int, network: str, message: Acknowledgement, now: float) -> Frame:
-        """Return the datagram that brings an acknowledgement to a node over a network."""
+        """Return the datagram that carries an acknowledgement to a node over a network."""
         return self._frame(node, network, message, self.sessions.address(node, network, now))
 
     def heartbeat_frame(
@@ -46,19 +44,19 @@ class HeartbeatExchange:
         can_wait: bool,
         rests: bool,
     ) -> Frame:
-        """Return the datagram that brings a heartbeat to a node over a network.
+        """Return the datagram that carries a heartbeat to a node over a network.
 
-        The datagram also acknowledges the node's heartbeat that was sent at `acknowledged_at`, if it echoes this
-        heartbeat. If `acknowledged_at` is 0.0, it acknowledges nothing.
+        It also acknowledges the node's heartbeat sent at `acknowledged_at`, if it echoes that heartbeat. With 0.0, it
+        acknowledges nothing.
         """
         envelope = self.sessions.address(node, network, now)
         acknowledges = 0.0 < acknowledged_at == envelope.echo_sent_at
         return self._frame(node, network, message, envelope, acknowledges=acknowledges, can_wait=can_wait, rests=rests)
 
     def large(self, node: int, network: str, message: Heartbeat, now: float, *, rests: bool) -> Frame | None:
-        """Return a large datagram with the same heartbeat, which tests the path for large packets.
+        """Return the same heartbeat as a large datagram that probes the path MTU, or None if no probe is due.
 
-        None if no test is due. This datagram needs no acknowledgement, because the heartbeat gets one.
+        It needs no acknowledgement, because the regular heartbeat gets one.
         """
         if message.serial % LARGE_EVERY:
             return None
@@ -67,7 +65,7 @@ class HeartbeatExchange:
         )
 
     def answer(self, frame: Frame, network: str, message: Heartbeat, *, refused: bool) -> Frame:
-        """Return the answer to `frame`, so that the sender can prove that it lives or learns that it is refused."""
+        """Return the reply to `frame`, which lets its sender prove liveness or learn that it is refused."""
         envelope = self.sessions.answer(frame.envelope, frame.message.sent_at)
         return self._frame(frame.message.sender.node, network, message, envelope)._replace(refused=refused)
 
@@ -97,10 +95,7 @@ class HeartbeatExchange:
     # ---------------------------------------------------------------- receiving
 
     def heartbeat(self, frame: Frame, heartbeat: Heartbeat, network: str, now: float, limit_s: float) -> Receipt:
-        """Judge a heartbeat, and measure its path.
-
-        `limit_s` is the suspicion time S between the two nodes, in seconds.
-        """
+        """Validate a heartbeat and measure its path. `limit_s` is the suspicion time S between the two nodes."""
         node, envelope = heartbeat.sender.node, frame.envelope
         self.paths.received(node, network, now)
         peer_incarnation = SenderIdentity(heartbeat.sender.incarnation, heartbeat.boot_id)
@@ -127,7 +122,7 @@ class HeartbeatExchange:
             self.own_log_seen[node] = frame.seen_log
 
     def acknowledgement(self, frame: Frame, acknowledgement: Acknowledgement, network: str) -> bool:
-        """Return True if an acknowledgement counts: it is new, and comes from the present session of its sender."""
+        """Return True if an acknowledgement counts: it is new, and comes from its sender's current session."""
         return self.sessions.acknowledgement(frame.envelope, acknowledgement.sender.node, network)
 
     def large_packet_networks(self, node: int, alive: tuple[str, ...]) -> tuple[str, ...]:

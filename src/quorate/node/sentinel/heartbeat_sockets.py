@@ -1,18 +1,17 @@
 """The sentinel's datagram sockets: one for each network, bound to this node's address and to its interface.
 
-This module signs the datagrams that it sends, and drops received datagrams that are not authentic. Other modules decide
-what a datagram means.
+This module signs outgoing datagrams, and drops incoming ones that fail authentication. Other modules interpret them.
 
-A socket belongs to an address, not to the name of a network, so a network that is renamed keeps its socket. The socket
-is bound to the interface that has the address. If it were not bound, the kernel would accept datagrams for the address
-on every interface, also from the network of the clients. Addresses on a loopback or tunnel interface are reached in
-many ways. The sockets for such addresses are not bound to an interface.
+A socket belongs to an address, not to a network's name, so a renamed network keeps its socket. It is bound to the
+interface that has the address. Otherwise the kernel would accept datagrams for the address on every interface,
+including the client network. Sockets for addresses on a loopback or tunnel interface are not bound to it, because such
+addresses are reached in many ways.
 
-A machine may lack its recorded address, because it got another address, or because it is a copy of the machine with
-that address. Such a machine sends from its own address in the same subnet. Other nodes answer to that address, and so
-learn which of the two machines it is.
+A machine may lack its recorded address, because it got another one or is a clone of the machine with that address. It
+then sends from its own address in the same subnet. Other nodes reply to that address, and so learn which of the two
+machines it is.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -35,8 +34,7 @@ from quorate.wire import heartbeat as frames
 from quorate.wire import probe_permit
 
 DATAGRAMS_PER_STEP: Final = 256
-"""The most datagrams that are read in one step, so that a flood of datagrams does not keep the loop from checking the
-time."""
+"""The maximum number of datagrams read in one step, so that a flood cannot starve the loop's timers."""
 KEY_BYTES: Final = 32
 LARGEST_BYTES: Final = 65_535
 LOOPBACK_BYTES: Final = 9_000
@@ -46,7 +44,7 @@ _BIND_TO_DEVICE: Final = 25
 _IP_MTU_DISCOVER: Final = 10
 _IPV6_MTU_DISCOVER: Final = 23
 _NEVER_FRAGMENT: Final = 3
-"""IP_PMTUDISC_PROBE: send datagrams as large as the interface allows, and let no router split them (man 7 ip)."""
+"""IP_PMTUDISC_PROBE: send datagrams up to the interface's MTU, and forbid fragmentation (man 7 ip)."""
 _IPV4_HEADERS, _IPV6_HEADERS = 28, 48
 
 Receive = Callable[[str, frames.Frame], None]
@@ -54,9 +52,9 @@ Receive = Callable[[str, frames.Frame], None]
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatSocket:
-    """An open socket for heartbeats, as the next program of the sentinel takes it over.
+    """An open heartbeat socket, as it is handed over in a re-exec.
 
-    The other fields have the same meaning as in `_BoundSocket`.
+    The undocumented fields are those of `_BoundSocket`.
     """
 
     recorded: str
@@ -91,9 +89,9 @@ class HeartbeatSockets:
     """Sends and receives the datagrams of one node on all networks."""
 
     def __init__(self, node: int, keys: bytes, port: int, selector: selectors.BaseSelector, receive: Receive) -> None:
-        """Prepare the sockets. `keys` is the content of the key file.
+        """Set up without sockets. `keys` is the content of the key file.
 
-        Received datagrams may be signed with any of the keys. Sent datagrams are signed with the first key.
+        Incoming datagrams may be signed with any of the keys. Outgoing ones are signed with the first.
         """
         self.addresses: dict[int, dict[str, str]] = {}
         """The address of each node on each network."""
@@ -117,14 +115,11 @@ class HeartbeatSockets:
         self._buffer = bytearray(LARGEST_BYTES)
 
     def use_keys(self, keys: bytes) -> None:
-        """Take the heartbeat keys from the content of the key file."""
+        """Load the heartbeat keys from the content of the key file."""
         self._keys = tuple(keys[at : at + KEY_BYTES] for at in range(0, len(keys), KEY_BYTES))
 
     def learn(self, addresses: dict[int, dict[str, str]]) -> None:
-        """Take the addresses of all nodes.
-
-        Open sockets for new addresses of this node, and close those for former addresses.
-        """
+        """Set the addresses of all nodes. Open sockets for this node's new addresses, and close obsolete ones."""
         self.addresses = addresses
         self._peers = {node: self._addresses_to(node) for node in addresses if node != self._node}
         self._networks = {address: network for network, address in addresses.get(self._node, {}).items()}
@@ -172,14 +167,14 @@ class HeartbeatSockets:
         return {network: at for network, at in peer.items() if network in own} or routed(own, peer)
 
     def open_sockets(self) -> tuple[HeartbeatSocket, ...]:
-        """Return the open sockets, which the next program of this sentinel can take over."""
+        """Return the open sockets, for the hand-over in a re-exec."""
         return tuple(
             HeartbeatSocket(recorded, bound.socket.fileno(), bound.device, bound.size, bound.address)
             for recorded, bound in self._bound.items()
         )
 
     def take_over(self, former: Iterable[HeartbeatSocket]) -> None:
-        """Use the sockets of the sentinel's former program. Call this function before the first call of `learn`."""
+        """Adopt the sockets from before a re-exec. Call this before the first `learn`."""
         for one in former:
             self._use(
                 one.recorded, _BoundSocket(socket.socket(fileno=one.descriptor), one.device, one.size, one.address)
@@ -257,9 +252,9 @@ class HeartbeatSockets:
                 self._receive(network, frame)
 
     def _unsealed(self, datagram: bytes) -> frames.Frame | None:
-        """Return the frame in a datagram, or None if no heartbeat key fits.
+        """Authenticate a datagram and return its frame, or None if no heartbeat key matches.
 
-        This node has several heartbeat keys only while keys are replaced.
+        There are several heartbeat keys only during a key replacement.
         """
         for key in self._keys:
             with contextlib.suppress(frames.BadDatagram):
@@ -267,20 +262,16 @@ class HeartbeatSockets:
         return None
 
     def _note_unrecorded_sender(self, network: str, frame: frames.Frame, source: str) -> None:
-        """Remember a sender that does not use its recorded address.
-
-        `send` also sends answers to the address that it used.
-        """
+        """Remember a sender that does not use its recorded address, so that `send` also replies to the one it used."""
         node = frame.message.sender.node
         if source != self._peers.get(node, {}).get(network):
             self._unrecorded_senders[node, network] = frame.envelope.session, source
 
     def send(self, node: int, network: str, frame: frames.Frame) -> None:
-        """Send one datagram to a node. If the network is down, the datagram is lost without an error.
+        """Send one datagram to a node. If the network is down, it is silently lost.
 
-        An answer also goes to the address from which the request came. So a copy of a machine can prove that it lives
-        although it has another address, and the cluster can report the copy. Datagrams that are not answers are only
-        sent to recorded addresses.
+        A reply also goes to the request's source address. So a cloned machine can prove that it is alive despite its
+        different address, and the cluster can report it. All other datagrams go only to recorded addresses.
         """
         bound = self._bound.get(self.addresses.get(self._node, {}).get(network, ""))
         address = self._peers.get(node, {}).get(network)
@@ -302,10 +293,7 @@ def family_of(address: str) -> socket.AddressFamily:
 
 
 def own_addresses() -> dict[str, OwnAddress]:
-    """Return every address of this machine with its interface.
-
-    Return an empty dictionary if the kernel does not answer.
-    """
+    """Return every address of this machine with its interface; empty if the kernel does not respond."""
     found_links, addresses = links_and_addresses() or ([], [])
     links = {link.index: link for link in found_links}
     found = [one for one in addresses if one.interface_index in links]
@@ -336,8 +324,8 @@ def _device(own: OwnAddress | None, address: str) -> tuple[str, int]:
 class AddressAnnouncer:
     """Announces this node's addresses with ARP or NDP on networks on which no other node is heard.
 
-    A copy of this machine may receive the traffic for these addresses instead. An announcement brings the traffic back.
-    `core.network.address_announcements` decides when to announce them.
+    A clone of this machine may be receiving the traffic for these addresses. An announcement brings it back.
+    `core.network.address_announcements` decides when to announce.
     """
 
     def __init__(self, exchange: HeartbeatExchange) -> None:

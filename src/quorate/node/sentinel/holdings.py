@@ -1,12 +1,12 @@
-"""List the processes, addresses and units of resources on this node, and end them without the resource hosts.
+"""Track the processes, addresses and units of this node's resources, and terminate them without the hosts.
 
-See design §2 and §4 rule 10. A holding is a process, an address or a systemd unit that a resource uses. Each holding is
-written to the list on disk before a resource host starts or adds it.
+See design §2 and §4 rule 10. A handle identifies a process, an address or a systemd unit that a resource uses. Each
+handle is written to the list file before a resource host starts or adds it.
 
-Processes are killed through pid handles, so that no other process with a reused process id is killed. Addresses are
-deleted. Everything has ended when every pid handle has reported the end of its process.
+Processes are killed through pidfds, so a reused PID is never hit. Addresses are deleted. Everything is gone once every
+pidfd has reported its process's exit.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -51,13 +51,13 @@ from quorate.wire.holdings import (
 
 
 class Holdings:
-    """Lists the processes and addresses that resources use now, and the incarnation of the node that started them."""
+    """The list of the handles that resources currently use, and of the node incarnation that started them."""
 
     def __init__(self, path: Path, boot_id: str, agents: AgentStop | None = None) -> None:
-        """Read the list that a former sentinel left on disk.
+        """Load the list that a previous sentinel left.
 
-        After a reboot, no process or address of that list exists any more, but the incarnation in the list is still
-        needed. Without `agents`, only a reboot ends what an OCF agent has changed.
+        After a reboot, none of its processes or addresses exists, but its incarnation is still needed. Without
+        `agents`, only a reboot undoes what an OCF agent has changed.
         """
         self._path = path
         self._boot_id = boot_id
@@ -67,7 +67,7 @@ class Holdings:
         self.same_boot = False
         self.held: dict[Holding, str] = {}
         self.resources: dict[Holding, str] = {}
-        """The id of the resource that uses each holding, as far as this sentinel has heard it."""
+        """The ID of the resource that uses each handle, as far as this sentinel knows."""
         self._waits = self._is_outdated = False
         self._read()
 
@@ -85,19 +85,19 @@ class Holdings:
         except FileNotFoundError:
             return
         except (ValueError, KeyError, TypeError, RecursionError, BadHoldingMessage):
-            # Nobody knows if a damaged list is from before the last reboot. So the sentinel may not confirm that
-            # everything on the list has ended.
+            # A corrupt list may or may not predate the last reboot. So the sentinel must not confirm that everything on
+            # it is gone.
             self.same_boot = False
 
     def begin_incarnation(self, incarnation: str) -> None:
-        """Note that every process and address that resources use from now on belongs to this incarnation."""
+        """Record that all handles from now on belong to this incarnation."""
         if incarnation != self.incarnation:
             self.incarnation = incarnation
             self._try_write()
 
     @contextlib.contextmanager
     def written_once(self) -> Iterator[None]:
-        """Write the list only at the end of the block, because hundreds of addresses can come online together.
+        """Defer writing the list to the end of the block, because hundreds of addresses can come online together.
 
         Raises OSError if the list cannot be written.
         """
@@ -110,10 +110,7 @@ class Holdings:
             self._write()
 
     def add(self, holding: Holding, host: str, resource: str = "") -> None:
-        """Add a holding to the list before a resource host starts or adds it.
-
-        Raises OSError if the list cannot be written.
-        """
+        """Add a handle before a resource host starts or adds it. Raises OSError if the list cannot be written."""
         if isinstance(holding, FileSystemHolding):
             forget_end(holding.number)
         self.held[holding] = host
@@ -121,13 +118,13 @@ class Holdings:
         self._write()
 
     def remove(self, holding: Holding) -> None:
-        """Remove a holding from the list, because it no longer exists."""
+        """Remove a handle that no longer exists."""
         self.resources.pop(holding, None)
         if self.held.pop(holding, None) is not None:
             self._try_write()
 
     def rename_host(self, host: str, new_name: str) -> None:
-        """Note that a resource host has another name now."""
+        """Move the handles of a resource host to its new name."""
         self.held = {holding: new_name if owner == host else owner for holding, owner in self.held.items()}
         self._try_write()
 
@@ -139,13 +136,13 @@ class Holdings:
         self.forget_stops(has_hosts=False)
 
     def forget_stops(self, *, has_hosts: bool) -> None:
-        """Note that agents may start again, so that their earlier stops prove nothing any more."""
+        """Forget the agents' earlier stops, which prove nothing once the agents may start again."""
         self._waiting_agents.clear()
         if self._agents is not None:
             self._agents.forget(has_hosts=has_hosts)
 
     def end(self, holding: Holding) -> int:
-        """Begin to end a holding, as `end_holding` does. For the changes of an agent, call its `stop`."""
+        """Start terminating a handle, like `end_holding`. For an agent's changes, call its `stop`."""
         if not isinstance(holding, OtherHolding) or self._agents is None:
             return end_holding(holding)
         if self._agents.has_stopped(holding.resource):
@@ -160,10 +157,7 @@ class Holdings:
         return kernel.timer(AGENT_STOP_CHECK_S)
 
     def _try_write(self) -> None:
-        """Write the list to disk. If that fails, only log the failure.
-
-        A list with too many entries does no harm. An exception would end the sentinel, which does harm.
-        """
+        """Write the list, and only log a failure: surplus entries are harmless, but an exception would be fatal."""
         try:
             self._write()
         except OSError as problem:
@@ -181,7 +175,7 @@ class Holdings:
 
 
 def _still_runs(holding: Holding) -> bool:
-    """Kill the processes of a holding. Return True if one is left, which could redo what `stop` has undone."""
+    """Kill a handle's processes. Return True if one is left, which could redo what `stop` has undone."""
     handle = end_holding(holding) if isinstance(holding, ProcessHolding | ControlGroupHolding) else -1
     if handle >= 0:
         os.close(handle)
@@ -195,33 +189,31 @@ def _entry(holding: Holding, host: str, resource: str) -> str:
 
 
 def in_ending_order(held: Iterable[Holding]) -> list[Holding]:
-    """Return holdings in the order in which they must be ended: file systems and disks last.
+    """Sort handles in the order in which they must be terminated: file systems and disks last.
 
-    If ext4 is shut down while a program writes, the kernel can tell this program that lost data are on the disk. So the
-    program must be killed first: then it cannot confirm these data to anybody.
+    If ext4 is shut down during a write, the kernel can tell the program that lost data is on disk. So the program is
+    killed first, before it can acknowledge that data to anybody.
     """
     last = (FileSystemHolding, NetworkFileSystemHolding, ReplicatedDiskHolding)
     return sorted(held, key=lambda holding: isinstance(holding, last))
 
 
 CONTROL_GROUP_CHECK_S: Final = 0.005
-"""Seconds between two attempts to remove a control group whose processes were killed."""
+"""Seconds between attempts to remove a cgroup whose processes were killed."""
 UNIT_STOP_CHECK_S: Final = 0.1
-"""Seconds between two checks if a unit has stopped whose stop began earlier."""
+"""Seconds between checks of a unit that is already being stopped."""
 AGENT_STOP_CHECK_S: Final = 0.05
-"""Seconds between two checks if an OCF agent has stopped."""
+"""Seconds between checks whether an OCF agent has stopped."""
 NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
-"""Errors of pidfd_open for a process id that is unused, or that now belongs to a thread. For a thread, kernels differ.
-"""
+"""The errors of pidfd_open for a PID that is unused or now belongs to a thread. For a thread, kernels differ."""
 
 
 def end_holding(holding: Holding) -> int:
-    """Begin to end one holding: kill the process, delete the address, or shut the file system down.
+    """Start terminating one handle: kill the process, delete the address, or shut down the file system.
 
-    Return -1 if the holding no longer exists. Otherwise return a handle. When it becomes readable, call this
-    function again, because a file system may still be in use although the process that should end it has ended. Raises
-    OSError if the holding may still exist and cannot be ended. After this error, the sentinel may not confirm that all
-    processes and addresses have ended.
+    Return -1 if it no longer exists. Otherwise return a descriptor, and call this function again when that becomes
+    readable: a file system may still be in use after the process that should shut it down has exited. Raises OSError if
+    the handle may still exist and cannot be terminated. The sentinel must then not confirm that everything is gone.
     """
     match holding:
         case AddressHolding(interface_index=index, address=address, prefix_length=length):
@@ -240,7 +232,7 @@ def end_holding(holding: Holding) -> int:
         case ReplicatedDiskHolding():
             return end_replicated_disk(holding.minor)
         case OtherHolding():
-            # Without the resource type, only a reboot ends it. This handle never reports an end.
+            # Without the resource type, only a reboot undoes it. This pidfd never becomes readable.
             return os.pidfd_open(os.getpid())
 
 
@@ -272,8 +264,7 @@ def _end_process(holding: ProcessHolding) -> int:
     try:
         poll = select.poll()
         poll.register(handle, select.POLLIN)
-        # A readable pid handle means that the whole process has ended, but that its parent has not read its exit status
-        # yet.
+        # A readable pidfd means that the whole process has exited, but has not been reaped yet.
         if poll.poll(0) or start_time_ticks(holding.pid) != holding.start_time_ticks:
             os.close(handle)
             return -1
@@ -288,16 +279,16 @@ def _end_process(holding: ProcessHolding) -> int:
 
 
 def close_handle(handle: int) -> None:
-    """Close a handle of `end_holding` that has become readable."""
-    with contextlib.suppress(OSError):  # most handles do not belong to children of the sentinel
+    """Close a descriptor from `end_holding` that has become readable, and reap its process if it is a child."""
+    with contextlib.suppress(OSError):  # most descriptors do not belong to children of the sentinel
         os.waitid(os.P_PIDFD, handle, os.WEXITED | os.WNOHANG)
     os.close(handle)
 
 
 def boot_id(path: Path) -> str:
-    """Return an id of the present boot of this machine: the kernel's boot id with a random part.
+    """Return an ID for this machine's current boot: the kernel's boot ID plus a random part.
 
-    The id is in a file that a reboot removes. With the random part, lab nodes on one kernel have different ids.
+    The ID is kept in a file that a reboot removes. The random part distinguishes lab nodes that share a kernel.
     """
     if not path.exists():
         kernel = Path("/proc/sys/kernel/random/boot_id").read_text().strip()

@@ -1,6 +1,6 @@
-"""Receive from resource hosts which processes and addresses they use, and end all of these without the hosts.
+"""Receive the resource hosts' handles (processes and addresses), and terminate them without the hosts' help.
 
-See design §2 and §4 rule 10. The sentinel loads this module, so this module uses only Python's standard library.
+See design §2 and §4 rule 10. The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -27,20 +27,20 @@ LEFTOVERS_RETRY_S: Final = 1.0
 
 
 def _process_of(connection: socket.socket) -> int:
-    """Return the id of the process that opened this connection."""
+    """Return the PID of the connection's peer."""
     return int.from_bytes(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)[:4], sys.byteorder)
 
 
 class LeftoversRemain(Exception):
-    """A process or address of a former incarnation still exists."""
+    """A process or address of a previous incarnation still exists."""
 
 
 class HoldingsServer:
-    """Keeps the list of the processes and addresses that the resources of one node use, and ends them.
+    """Registers the processes and addresses of one node's resources, and terminates them.
 
-    The parameter `held` tells if resource hosts may start something. `ended` is called when all processes and addresses
-    of an incarnation have certainly ended. `host_of` returns the name of the resource host with a process id, or "". A
-    host that was renamed does not know its present name.
+    `held` returns True if resource hosts may start something. `ended` is called when all processes and addresses of an
+    incarnation are certainly gone. `host_of` returns the name of the resource host with a given PID, or "": a renamed
+    host does not know its current name.
     """
 
     def __init__(
@@ -59,21 +59,18 @@ class HoldingsServer:
         self._connections: dict[socket.socket, messages.LineSplitter] = {}
         self._pending_handles: dict[str, set[int]] = {}
         self._ending_holdings: set[Holding] = set()
-        """Processes that a resource host left when it ended, and that are being ended now."""
+        """The handles that a dead resource host left behind and that are being terminated."""
 
     def listen(self, path: Path, former: Iterable[int] = ()) -> None:
-        """Accept connections of resource hosts on the Unix socket with this path.
-
-        `former` are the open connections of the sentinel's former program.
-        """
+        """Accept resource hosts on the Unix socket at `path`. `former` are the connections from before a re-exec."""
         for descriptor in former:
             self._accept(socket.socket(fileno=descriptor))
         listen(path, self._selector, self._accept)
 
     def descriptors(self) -> tuple[int, ...] | None:
-        """Return the open connections, which the next program of this sentinel can take over.
+        """Return the open connections, for the hand-over in a re-exec.
 
-        Return None if a message is incomplete, or if something is being ended, so that only this program can go on.
+        Return None while a message is incomplete or something is being terminated, because that cannot be handed over.
         """
         if self._pending_handles or self._ending_holdings:
             return None
@@ -98,7 +95,7 @@ class HoldingsServer:
             connection.close()
 
     def _answer_all(self, received: list[messages.HoldingMessage], process: int) -> list[messages.Answer]:
-        """Answer all requests that came together. The list of processes and addresses is written once for all."""
+        """Respond to all requests that arrived together, and write the list of handles only once."""
         try:
             with self.holdings.written_once():
                 return [answer for message in received if (answer := self._answer(message, process)) is not None]
@@ -122,13 +119,13 @@ class HoldingsServer:
             case messages.Answer():
                 return None
 
-    # ---------------------------------------------------------------- ending
+    # ---------------------------------------------------------------- termination
 
     def wait_for_leftovers(self) -> str:
-        """Wait until every process and address of a former incarnation has ended, however long that takes.
+        """Wait, without a timeout, until every process and address of a previous incarnation is gone.
 
-        This node may not take part in the cluster before that (rule 13). Return the incarnation that has certainly
-        ended. Return "" if the list of its processes and addresses is missing or damaged, or older than the last boot.
+        This node must not take part in the cluster before that (rule 13). Return the incarnation that is certainly
+        dead, or "" if its list of handles is missing, corrupt, or older than the last boot.
         """
         while True:
             try:
@@ -141,10 +138,10 @@ class HoldingsServer:
                 time.sleep(LEFTOVERS_RETRY_S)
 
     def end_leftovers(self) -> str:
-        """End the processes and addresses that a former sentinel left since the last boot.
+        """Terminate the processes and addresses that a previous sentinel left since the last boot.
 
-        Return the incarnation that has certainly ended, or "". Raises LeftoversRemain if a process or address does not
-        end. The node may then not take part in the cluster (rule 13).
+        Return the incarnation that is certainly dead, or "". Raises LeftoversRemain if one of them remains; the node
+        must then not take part in the cluster (rule 13).
         """
         deadline = boot_time_s() + LEFTOVERS_LIMIT_S
         while ending := self._begin_to_end_leftovers():
@@ -162,7 +159,7 @@ class HoldingsServer:
         return self.holdings.incarnation if self.holdings.same_boot else ""
 
     def _begin_to_end_leftovers(self) -> dict[int, Holding]:
-        """Begin to end everything on the list. Return what may still exist, by its pid handle."""
+        """Start terminating everything on the list. Return what may still exist, by the descriptor to wait on."""
         ending: dict[int, Holding] = {}
         for held in in_ending_order(self.holdings.held):
             try:
@@ -174,21 +171,21 @@ class HoldingsServer:
         return ending
 
     def end_all(self, incarnation: str, children: Children) -> None:
-        """End all processes and addresses of resources. The callback `ended` is called when all of them have ended.
+        """Terminate all processes and addresses of resources, and call `ended` when they are gone.
 
-        Raises OSError if a process or address cannot be ended and may still exist. The sentinel then exits, and the
-        kernel ends the child processes of the sentinel. The next sentinel reads the same list and ends the rest. Nobody
-        confirms that the incarnation has ended before all its processes and addresses have ended.
+        Raises OSError if one cannot be terminated and may still exist. The sentinel then exits, and the kernel kills
+        its children. The next sentinel reads the same list and terminates the rest. The incarnation is never confirmed
+        dead before everything is gone.
         """
         handles = self._end_held()
         for name, child in children.table.items():
             if name.startswith(HOST_PREFIX) and child.handle >= 0:
-                handles[os.dup(child.handle)] = os.close  # `children` reads the exit status of the resource host
+                handles[os.dup(child.handle)] = os.close  # `children` reaps the resource host
                 children.kill(name)
         self._wait_for_ends(incarnation, handles)
 
     def _end_held(self) -> dict[int, Callable[[int], None]]:
-        """Begin to end everything on the list. Return the pid handles, each with the function that closes it."""
+        """Start terminating everything on the list. Return the descriptors to wait on, each with its close function."""
         ordered = in_ending_order(self.holdings.held)
         return {handle: close_handle for held in ordered if (handle := self.holdings.end(held)) >= 0}
 
@@ -208,7 +205,7 @@ class HoldingsServer:
             if not waiting and incarnation in self._pending_handles:
                 self._wait_for_ends(
                     incarnation, self._end_held()
-                )  # also end what a resource host started while it was being killed
+                )  # also terminate what a resource host started while it was being killed
 
         return on_end
 
@@ -219,24 +216,20 @@ class HoldingsServer:
         self._on_all_ended(incarnation)
 
     def is_clear_of(self, host: str) -> bool:
-        """Return True if no process or address of a resource host that has ended is left.
-
-        The function also tries again to end processes and addresses that could not be ended before.
-        """
+        """Return True if a dead resource host has left no process or address. Retry terminating any that remain."""
         self.host_died(host)
         left = (held for held, owner in self.holdings.held.items() if owner == host)
         return all(isinstance(held, OtherHolding) and not self.is_ending for held in left)
 
     @property
     def is_ending(self) -> bool:
-        """True from `end_all` until everything has ended."""
+        """True from `end_all` until everything is gone."""
         return bool(self._pending_handles)
 
     def host_died(self, host: str) -> None:
-        """End the processes and addresses that a resource host left when it ended.
+        """Terminate the processes and addresses that a dead resource host left behind.
 
-        Each process or address stays on the list until it no longer exists. So the sentinel never confirms too early
-        that everything has ended.
+        Each stays on the list until it is gone, so the sentinel never confirms too early.
         """
         if self._pending_handles:
             return
@@ -254,7 +247,7 @@ class HoldingsServer:
             handle = end_holding(held)
         except OSError as problem:
             log(f"what a resource host has left cannot be ended: {problem}")
-            return  # it stays on the list until all of this incarnation has ended
+            return  # it stays on the list until the whole incarnation is terminated
         if handle >= 0:
             self._ending_holdings.add(held)
             self._selector.register(handle, selectors.EVENT_READ, self._removal_handler(held, handle))

@@ -1,6 +1,6 @@
-"""Read what the sentinel must know about its cluster before the service can tell it more.
+"""Read what the sentinel must know about its cluster before the daemon connects.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quorate.node.config.paths import FilePaths
 
 @dataclass(frozen=True, slots=True)
 class KnownCluster:
-    """Holds the timings of the cluster and the addresses of its nodes, as this node last saved them."""
+    """The cluster's timings and the addresses of its nodes, as this node last saved them."""
 
     node: int
     """The number of this node."""

@@ -1,7 +1,7 @@
 """Decide what the sentinel does when a datagram or an order arrives, or when time has passed.
 
-The results are datagrams to send, reports for the service, and the command to end all resources. This module has no
-sockets, processes or database. `node.sentinel.sentinel` runs it with a selector, and the simulator calls it directly.
+The outputs are datagrams to send, reports for the daemon, and the command to terminate all resources. This module has
+no sockets, processes or store. `node.sentinel.sentinel` runs it with a selector, and the simulator calls it directly.
 """
 
 from __future__ import annotations
@@ -25,27 +25,25 @@ from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire.heartbeat import Frame
 
 STALLED_BEATS = 1.5
-"""If `tick` is called later than this number of heartbeat intervals, the sentinel process did not run for a while.
+"""If `tick` is called after more than this many heartbeat intervals, the sentinel has stalled.
 
-`tick` is due once in each interval. Heartbeats that the process missed while it did not run prove nothing.
-STALLED_BEATS intervals and the delay of one heartbeat are together shorter than the suspicion time S. With a larger
-value, a coordinator that did not run for less than S would suspect every node (simulation seed 92).
-"""
+`tick` is due once per interval. Heartbeats missed during a stall prove nothing. STALLED_BEATS intervals plus the
+delay of one heartbeat are shorter than the suspicion time S. With a larger value, a coordinator that stalled for
+less than S would suspect every node (simulation seed 92)."""
 
 
 TIMINGS_CHANGE_DELAY_S = 2.0
-"""Seconds after which every node that can be reached knows the changed timings."""
+"""Seconds after which every reachable node knows the changed timings."""
 
 FRESH_BEATS = 1.5
-"""An acknowledgement can wait for the peer's next heartbeat if the peer has acknowledged a heartbeat that was sent at
-most this number of intervals ago.
+"""An acknowledgement may be piggybacked on the peer's next heartbeat if the peer has acknowledged a heartbeat sent
+at most this many intervals ago.
 
-Otherwise an acknowledgement was lost. The next one then comes at once, so that the node needs no read of the database.
-"""
+Otherwise one was lost. The next is then sent immediately, so that the node need not renew through the store."""
 
 
 class Send(NamedTuple):
-    """Tells the caller to send one datagram to a node over a network."""
+    """An output: send one datagram to a node over a network."""
 
     node: int
     network: str
@@ -56,7 +54,7 @@ Output = Send | Report | Effect
 
 
 class HeardFrame(NamedTuple):
-    """The last datagram with which a peer proved over a network that it lives, and when it arrived."""
+    """The last datagram that proved a peer alive on a network, and when it arrived."""
 
     network: str
     frame: Frame
@@ -65,9 +63,9 @@ class HeardFrame(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class LoopState:
-    """Holds all that the next program of a sentinel needs, so that no other node notices the change (decision 0194).
+    """The loop's state for a re-exec, so that no other node notices it (decision 0194).
 
-    The next program learns everything about the peers from their last datagrams, as if they had just arrived.
+    The re-executed sentinel learns about the peers by replaying their last datagrams.
     """
 
     lease: LeaseState
@@ -103,7 +101,7 @@ class SentinelLoop:
     ) -> None:
         self.node = node
         self.timings = timings
-        """The hang limit, and the heartbeat timings within a subnet."""
+        """The hang timeout, and the heartbeat timings within a subnet."""
         self.paces = paces or Paces(timings.pace)
         """The heartbeat interval and the suspicion time S for each peer."""
         self._quickest_s, self._slowest = self.paces.quickest_s, self.paces.slowest
@@ -115,12 +113,11 @@ class SentinelLoop:
         self.peers: Mapping[int, tuple[str, ...]] = {}
         """The nodes, each with the networks on which this node can reach it."""
         self.log: MemberLog | None = None
-        """The log position of this node's database member."""
+        """The log position of this node's etcd member."""
         self.log_in_use = False
         self.log_led = False
         self.watchdog_s = 0.0
-        """The timeout of the watchdog in seconds while the watchdog is armed, otherwise 0. The caller sets this value.
-        """
+        """The watchdog's timeout while it is armed, otherwise 0. The caller sets it."""
         self._wanted_timings = (timings, self.paces)
         self._retime_at = now
         self._boot_id = boot_id
@@ -133,27 +130,27 @@ class SentinelLoop:
         """
         self._schedule = HeartbeatSchedule(self.paces, now)
         self._newest: dict[int, Heartbeat] = {}
-        """The newest heartbeat of each peer that proved that the peer lives."""
+        """Each peer's newest heartbeat that proved it alive."""
         self._acknowledged_at: dict[int, float] = {}
         """For each peer, when this node sent the newest heartbeat that the peer has acknowledged."""
         self._ticked_at = now
         self._stall = 0.0, 0.0
-        """The end and the length of the last long time in which this process did not run."""
+        """The end time and duration of this process's last long stall."""
         self._silent: frozenset[Peer] = frozenset()
         self._reported_at = 0.0
-        """When the service got the last report."""
+        """When the last report was sent to the daemon."""
         self._service_age_at = now
         self._heard: dict[tuple[int, str], HeardFrame] = {}
-        """For each node and network: the last datagram that proved that the node lives."""
+        """For each node and network, the last datagram that proved the node alive."""
 
     def _excuse(self, peer: Peer, until: float) -> None:
         self.links.excuse(peer, until)
         self.exchange.paths.excuse(peer.node, until)
 
-    # ---------------------------------------------------------------- a new program of the sentinel
+    # ---------------------------------------------------------------- re-exec
 
     def state(self) -> LoopState | None:
-        """Return what the next program of this sentinel needs. None while resources are being ended."""
+        """Return the state to hand over in a re-exec, or None while resources are being terminated."""
         lease = self.lease.state()
         if lease is None:
             return None
@@ -171,9 +168,9 @@ class SentinelLoop:
         )
 
     def resume(self, state: LoopState, now: float) -> None:
-        """Continue where the sentinel's former program stopped. The peers must be known.
+        """Continue from the state before a re-exec. The peers must be set first.
 
-        The silence of the peers while no program ran does not count.
+        The peers' silence during the re-exec does not count.
         """
         self.exchange.sessions.sent = state.datagrams_sent
         self._serials = dict(state.serials)
@@ -184,17 +181,17 @@ class SentinelLoop:
         for one in sorted(state.heard, key=lambda one: one.at):
             frame = one.frame
             if not frame.acknowledges and self.resting.allows(state.lease.order, frame.message.sender):
-                # The former program has accepted this session. After a rest, its echo is too old to prove that again.
+                # This session was accepted before the re-exec. After a rest, its echo is too old to prove that again.
                 frame = frame._replace(envelope=frame.envelope._replace(echo_sent_at=one.at, echo_here=False))
             self.receive(one.network, frame, one.at)
-        self._outputs.clear()  # the former program has answered these datagrams
+        self._outputs.clear()  # these datagrams were answered before the re-exec
         self.links.watch(state.lease.order.watched, now)
         self._schedule = HeartbeatSchedule(self.paces, now)
 
     # ---------------------------------------------------------------- inputs
 
     def learn(self, peers: Mapping[int, tuple[str, ...]], now: float) -> None:
-        """Take the list of the peers, and the networks on which this node can reach each of them."""
+        """Set the peers, each with the networks on which this node can reach it."""
         for node in self.peers:
             if peers.get(node) != self.peers[node]:
                 self.resting.wake(node, now)
@@ -207,17 +204,14 @@ class SentinelLoop:
         return working, self.exchange.large_packet_networks(node, working)
 
     def member_log(self, log: MemberLog | None, now: float, *, in_use: bool, led: bool) -> None:
-        """Take the log position of this node's database member.
-
-        If the state of the member changed, send heartbeats with the new state at once.
-        """
+        """Set the log position of this node's etcd member. If its state has changed, send heartbeats immediately."""
         new = (log is None) != (self.log is None) or (in_use, led) != (self.log_in_use, self.log_led)
         self.log, self.log_in_use, self.log_led = log, in_use, led
         if new:
             self._send_heartbeats(now)
 
     def receive(self, network: str, frame: Frame, now: float) -> None:
-        """React to an authentic datagram. Datagrams of nodes that do not belong to the cluster are ignored."""
+        """Handle an authenticated datagram. Ignore it if its sender is not in the cluster."""
         if frame.message.sender.node not in self.peers:
             return
         match frame.message:
@@ -265,7 +259,7 @@ class SentinelLoop:
             answer = self.exchange.acknowledgement_frame(node, network, acknowledgement, now)
             self._outputs.append(Send(node, network, answer))
         if self.resting.allows(self.lease.order, heartbeat.sender):
-            # The next report brings the news. After a fault, each node has some, and each report describes all nodes.
+            # The next report carries the changes. After a fault every node has some, and each report covers all nodes.
             self._let_rest(network, frame, heartbeat, now)
             return
         self.resting.wake(node, now)
@@ -273,10 +267,10 @@ class SentinelLoop:
             self._report(now)
 
     def _let_rest(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
-        """Let a healthy peer rest for one interval per peer, so that all rests together cost as much as one peer."""
+        """Pause heartbeats to a healthy peer for one interval per peer, so all such peers cost as much as one."""
         node, paths = heartbeat.sender.node, self.exchange.paths
         if self.resting.is_complete(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
-            intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to ask
+            intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to initiate
             self.resting.rest(heartbeat.sender, now + intervals * self.paces.of(node).heartbeat_s)
             if not frame.rests:
                 self._send_to((node,), now, is_regular=False)
@@ -291,11 +285,11 @@ class SentinelLoop:
             self._schedule.follow(node, now)
 
     def retime(self, timings: Timings, now: float, paces: Paces | None = None) -> None:
-        """Change the timings of heartbeats. Only an `Order` changes the length of the lease.
+        """Change the heartbeat timings. Only an `Order` changes the lease duration.
 
-        Nodes learn of a change one after the other. Therefore each pair of nodes
-        first uses the shorter of both heartbeat intervals and the longer of both suspicion times. A pair uses the new
-        values when every node has learned of them. So no node is suspected because of a changed setting.
+        Nodes learn of a change one after the other. So each pair first uses the shorter of the two heartbeat intervals
+        and the longer of the two suspicion times, and switches once every node knows the new values. No node is
+        suspected because of a changed setting.
         """
         wanted = (timings, paces or Paces(timings.pace))
         if wanted == self._wanted_timings:
@@ -312,18 +306,18 @@ class SentinelLoop:
         self._send_heartbeats(now)
 
     def order(self, order: Order, now: float) -> None:
-        """Carry out an order of the service, and report that to the service."""
+        """Apply an order from the daemon, and report back."""
         asked, up = self.lease.order.admitting, self.lease.order.up
         self._outputs += self.lease.follow(order, now)
         self.links.watch(self.lease.order.watched, now)
         current = self.lease.order
         self.exchange.sessions.recorded = dict(current.members)
         if self.resting.follow(current, now) or set(current.admitting) - set(asked) or (current.up and not up):
-            self._send_heartbeats(now)  # the peers then acknowledge at once, or give the first lease
+            self._send_heartbeats(now)  # the peers then acknowledge immediately, or grant the first lease
         self._report(now)
 
     def renewal(self, renewal: Renewal, now: float) -> None:
-        """Extend this node's authority, because the database has answered a request of the service."""
+        """Extend this node's authority, because the store has responded to a request of the daemon."""
         acting = self.lease.acting(now)
         reported_late = self._reported_at >= self._renewal_due_at()
         self._outputs += self.lease.renew(renewal, now)
@@ -334,34 +328,37 @@ class SentinelLoop:
             self._report(now)
 
     def progress(self, now: float) -> None:
-        """Note that the service has shown progress, and report to it if the last report is older than an interval."""
+        """Record the daemon's progress, and report to it if the last report is older than an interval."""
         self._service_age_at = now
         self.lease.progress(now)
         if now - self._reported_at >= self._quickest_s:
             self._report(now)
 
     def all_ended(self, incarnation: str, now: float) -> None:
-        """Note that all processes and addresses of an incarnation have certainly ended."""
+        """Record that all processes and addresses of an incarnation are certainly gone."""
         self._outputs += self.lease.all_ended(incarnation, now)
         self.links.watch(self.lease.order.watched, now)
         self._send_heartbeats(now)
         self._report(now)
 
     def limit_suspension(self, limits: Limits | None) -> None:
-        """Take the groups that may run on this node. With None, the node ends all resources when its lease expires."""
+        """Set the suspension limit of each group that may run here.
+
+        With None, lease expiry terminates all resources.
+        """
         self.lease.limits = limits
 
     def settled(self, frozen: frozenset[str], now: float) -> None:
-        """Note that these groups are certainly frozen, and that all other resources have ended."""
+        """Record that these groups are certainly frozen, and that all other resources are terminated."""
         self._outputs += self.lease.settled(frozen, now)
         self._report(now)
 
     def end(self, reason: str, now: float) -> None:
-        """End all resources of the present incarnation for good, whether they run or are frozen."""
+        """Permanently terminate all resources of the current incarnation, whether running or frozen."""
         self._outputs += self.lease.end(reason, now)
 
     def stopping(self, now: float) -> None:
-        """Release the role of coordinator at once, because the service is being stopped (rule 12)."""
+        """Release the coordinator role immediately, because the daemon is stopping (rule 12)."""
         self.lease.release_role()
         self._send_heartbeats(now)
         self._report(now)
@@ -396,15 +393,15 @@ class SentinelLoop:
         return min(due)
 
     def _renewal_due_at(self) -> float:
-        """Return when the service must renew the lease through the database, unless an acknowledgement comes before."""
+        """Return when the daemon must renew the lease through the store, unless an acknowledgement arrives first."""
         coordinator = self.lease.order.coordinator
         pace = self._slowest if coordinator == self.node else self.paces.of(coordinator)
         return self.lease.lease_until - self.timings.with_lease(self.lease.times).renew_margin_with(pace.heartbeat_s)
 
     def _report_due_at(self) -> float:
-        """Return when the service needs a report because acknowledgements are missing.
+        """Return when the daemon needs a report because acknowledgements are missing.
 
-        As long as they are missing, the service gets a report in each heartbeat interval.
+        While they are missing, it gets one in every heartbeat interval.
         """
         due_at = self._renewal_due_at()
         return due_at if self._reported_at < due_at else self._reported_at + self._quickest_s
@@ -427,7 +424,7 @@ class SentinelLoop:
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
 
     def _working(self, now: float) -> set[object]:
-        """Return a set that loses a member with each fault that this node or the coordinator notices."""
+        """Return a set that loses an element with each fault that this node or the coordinator notices."""
         coordinator = self.lease.order.coordinator
         newest = self._newest.get(coordinator)
         _, whole_networks = self.networks_to(coordinator, now)
@@ -504,8 +501,5 @@ class SentinelLoop:
         )
 
     def report_now(self, now: float) -> None:
-        """Report at once to a service that has just connected.
-
-        The report contains the last order of the former service.
-        """
+        """Report immediately to a newly connected daemon, including the previous daemon's last order."""
         self._report(now, with_order=True)

@@ -1,11 +1,11 @@
-"""Replace the program of the sentinel by that of another release, while its process goes on (decision 0194).
+"""Re-execute the sentinel with the code of another release, in the same process (decision 0194).
 
-The processes of the node stay children of this process. The next program needs some time to start. Meanwhile a copy of
-the former program, the *stand-in*, goes on with all its sockets: it sends heartbeats, renews the lease, and ends all
-resources if the lease expires. When the next program is ready, the stand-in hands its state and its sockets over and
-ends. So nobody notices the change.
+The node's processes stay children of this process. The new program takes some time to start. Meanwhile a fork of the
+previous one, the *stand-in*, continues with all its sockets: it sends heartbeats, renews the lease, and terminates all
+resources if the lease expires. When the new program is ready, the stand-in hands over its state and sockets, and exits.
+So nobody notices the change.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -30,19 +30,19 @@ from quorate.wire import sentinel_channel as channel
 
 MODULE: Final = "quorate.node.sentinel.sentinel"
 CONTINUE: Final = "--continue"
-"""The argument with which the next program continues. The number of its socket to the stand-in follows."""
+"""The option of a re-executed sentinel. The descriptor of its socket to the stand-in follows."""
 TRY: Final = "--try"
-"""The argument with which a program only tries to read the state of the running sentinel."""
+"""The option for a dry run that only reads the running sentinel's state."""
 READY: Final = b"ready"
 DONE: Final = b"done"
 
 
 class NextProgram:
-    """Copies the state of the sentinel, and executes the next program when the service asks for it.
+    """Saves the sentinel's state, and re-executes the sentinel when the daemon requests it.
 
-    `options` are the settings of node.toml. `state` returns the present state, or None if nothing can be handed over
-    now. `answer` sends a message to the service. `stand_in` is called in the stand-in, before it takes over the work of
-    the sentinel.
+    `options` are the settings of node.toml. `state` returns the current state, or None if it cannot be handed over now.
+    `answer` sends a message to the daemon. `stand_in` is called in the stand-in, before it takes over the sentinel's
+    work.
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class NextProgram:
         stand_in: Callable[[], None],
     ) -> None:
         self.wanted: channel.ReplaceProgram | None = None
-        """The request that is carried out when the lease was renewed the next time."""
+        """The request to execute after the next lease renewal."""
         self._file_paths = file_paths
         self._options = options
         self._selector = selector
@@ -64,7 +64,7 @@ class NextProgram:
         self._stand_in = stand_in
 
     def copy_state(self) -> None:
-        """Write the present state to the file that the next program reads, so that it can be tried."""
+        """Write the current state to the hand-over file, for a dry run of the new release."""
         state = self._state()
         if state is None:
             self._answer(channel.StateCopied("the sentinel is ending processes or addresses at present"))
@@ -77,16 +77,16 @@ class NextProgram:
             self._answer(channel.StateCopied())
 
     def execute_wanted(self) -> None:
-        """Execute the wanted program in this process, if there is one.
+        """Re-execute this process if that was requested.
 
-        This function returns in the stand-in, which goes on as the sentinel until the next program is ready. It returns
-        in the former process only if that must go on, because the next program cannot be executed.
+        This returns in the stand-in, which acts as the sentinel until the new program is ready. In the original
+        process, it returns only if the exec fails.
         """
         if self.wanted is None:
             return
         wanted, self.wanted = self.wanted, None
         next_program = self._execute(wanted)
-        harden(self._options)  # neither this process, if it keeps its program, nor its copy has priority now
+        harden(self._options)  # neither the stand-in nor, after a failed exec, this process has priority now
         if next_program is not None:
             self._stand_in()
             self._selector.register(
@@ -94,11 +94,11 @@ class NextProgram:
             )
 
     def _execute(self, wanted: channel.ReplaceProgram) -> socket.socket | None:
-        """Return the socket to the next program in the stand-in, and None in the former process."""
+        """Fork and exec. Return the socket to the new program in the stand-in, and None if the exec fails."""
         log(f"the sentinel replaces its program by {wanted.python}")
         own, of_next = socket.socketpair()
-        was_executed, executes = os.pipe()  # exec closes its end, and so tells the stand-in to begin
-        # A signal must wait until the next program can handle it. Its default action would end the sentinel.
+        was_executed, executes = os.pipe()  # exec closes the write end, which tells the stand-in to start
+        # Block signals until the new program can handle them. Their default action would kill the sentinel.
         former = signal.pthread_sigmask(signal.SIG_BLOCK, ENDING_SIGNALS)
         parent, why = os.getpid(), ""
         try:
@@ -108,11 +108,11 @@ class NextProgram:
                 os.close(executes)
                 of_next.close()
                 if os.read(was_executed, 1):
-                    os._exit(0)  # the former program goes on
+                    os._exit(0)  # the exec failed, so the original process continues
                 os.close(was_executed)
                 return own
             of_next.set_inheritable(True)
-            # Only the stand-in needs the sentinel's priority. With it, the next program would stop others.
+            # Only the stand-in needs real-time priority. With it, the starting program would starve others.
             lose_priority()
             os.execv(wanted.python, [wanted.python, *python_module(MODULE, CONTINUE, str(of_next.fileno()))[1:]])  # noqa: S606
         except OSError as problem:
@@ -128,9 +128,9 @@ class NextProgram:
         return None
 
     def _hand_over(self, request: str, next_program: socket.socket) -> None:
-        """Give the state and the open sockets to the next program, which is ready, and end this process.
+        """Send the state and the open sockets to the new program, which is ready, and exit.
 
-        If the sentinel must first finish something, return, and try again in the next step of its loop.
+        If the sentinel must first finish something, return and retry in the next step of its loop.
         """
         state = self._state()
         if state is None:
@@ -149,7 +149,7 @@ class NextProgram:
 
 
 def read_state(file_paths: FilePaths) -> HandOver:
-    """Return the state in the file that the former program has written. Raises BadHandOver."""
+    """Read the state from the hand-over file. Raises BadHandOver."""
     try:
         key = file_paths.heartbeat_key.read_bytes()
     except OSError as problem:
@@ -158,7 +158,7 @@ def read_state(file_paths: FilePaths) -> HandOver:
 
 
 def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
-    """Tell the stand-in that this program is ready, and return the state with the sockets that the stand-in gives.
+    """Notify the stand-in that this program is ready, and return the state with the sockets that it sends.
 
     From then on, this program is the sentinel. Raises OSError and BadHandOver.
     """
@@ -176,10 +176,7 @@ def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
 
 
 def try_state(file_paths: FilePaths, now: float) -> None:
-    """Continue from a copy of the state without any effect on this machine, to prove that this release can do it.
-
-    Raises an exception if it cannot.
-    """
+    """Dry-run a resume from the saved state, to prove that this release can take over. Raise if it cannot."""
     state, known = read_state(file_paths), KnownCluster.read(file_paths)
     loop = SentinelLoop(
         known.node,

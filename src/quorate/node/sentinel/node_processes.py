@@ -1,10 +1,10 @@
-"""Run the processes of one node: the service, the resource hosts, and what the service asks for.
+"""Run the processes of one node: the daemon, the resource hosts, and those that the daemon requests.
 
-The web console starts when the first browser asks for it. Most nodes of a cluster never need it, and its start takes as
-much processor time as that of the service.
+The web console starts on the first browser request. Most nodes never need it, and its start takes as much CPU time as
+the daemon's.
 
-After an upgrade, the former service and the former hosts work on until their successors have taken over (decision
-0194). The sentinel loads this module, so this module uses only Python's standard library.
+After an upgrade, the previous daemon and hosts keep working until their successors have taken over (decision 0194). The
+sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -35,17 +35,17 @@ from quorate.wire.host_names import FORMER_PREFIX
 
 SERVICE_PROGRAM: Final = python_module("quorate.node.service.service")
 FORMER_SERVICE: Final = "former-service"
-"""The service of the former release, which works until the service of this release has started."""
+"""The process name of the previous release's daemon, which works until this release's daemon has started."""
 CONSOLE: Final = "console"
 SERVICE_HANGS: Final = "the service has not responded"
-"""The first words of the log line about this stop. The lab counts the lines with these words."""
+"""The prefix of the log line about a hung daemon. The lab counts these lines."""
 
 
 class NodeProcesses:
-    """Starts, watches, replaces and ends the processes of one node below the sentinel.
+    """Starts, monitors, replaces and stops the sentinel's child processes.
 
     `options` are the settings of node.toml. `guard` is the name of the address guard's tables, or "". `send` sends a
-    message to the service.
+    message to the daemon.
     """
 
     def __init__(
@@ -70,16 +70,16 @@ class NodeProcesses:
         self._service_wait = ProcessorWait(0)
         self.is_stand_in = False
         self.cannot_suspend = ""
-        """Why this node ends all its groups when its lease expires; empty if it can suspend them."""
+        """Why this node kills all its groups when its lease expires; empty if it can suspend them."""
         self._upgrade = ""
-        """The id of the upgrade whose service has not started yet; "" if there is none."""
+        """The ID of the upgrade whose daemon has not started yet, or ""."""
         self._request = ""
-        """The id of the last upgrade whose service has started."""
+        """The ID of the last upgrade whose daemon has started."""
 
-    # ---------------------------------------------------------------- start and end
+    # ---------------------------------------------------------------- start and stop
 
     def divide(self) -> Path | None:
-        """Make the control groups of this node. Return the one that can be frozen; None if there is none."""
+        """Create this node's cgroups. Return the one that can be frozen, or None."""
         try:
             groups = self.children.groups = divide_group()
         except NotDivided as why:
@@ -93,7 +93,7 @@ class NodeProcesses:
         return None if self.cannot_suspend else groups.resources
 
     def start(self, now: float) -> None:
-        """Start the shared resource host and the service, and prepare the folder of the console."""
+        """Start the shared resource host and the daemon, and create the console's directory."""
         self.run_host("shared", now)
         self.children.keep(SERVICE, SERVICE_PROGRAM, now, essential=True)
         if self._has_console:
@@ -102,7 +102,7 @@ class NodeProcesses:
     def run_console(self, now: float) -> None:
         """Keep the web console running, if this node has one."""
         if self._has_console:
-            # The console starts in the folder of these sockets.
+            # The console starts in the directory of these sockets.
             sockets = self._file_paths.console_service_socket.name, self._file_paths.console_socket.name
             self.children.keep(CONSOLE, python_module("quorate.web.server", *sockets), now)
 
@@ -128,7 +128,7 @@ class NodeProcesses:
         return min((when for when in due if when is not None), default=None)
 
     def check(self, now: float) -> None:
-        """Kill the service if it hangs, and start the processes that are due."""
+        """Kill the daemon if it hangs, and start the processes that are due."""
         if self.hang_detector.needs_processor_wait(now):
             self.hang_detector.note_processor_wait(self._service_wait.total_s(now), now)
         silent_s = self.hang_detector.silent_s(now)
@@ -138,42 +138,42 @@ class NodeProcesses:
         self.children.start_due(now)
 
     def kill_hanging(self, now: float) -> None:
-        """Kill the processes that were suspended, or that do not end on request."""
+        """Kill the processes that are stopped by SIGSTOP, or that ignore a request to exit."""
         for name in self.children.hanging(now):
             log(f"process {name} was suspended, or did not end on request, for {HANG_LIMIT_S:.0f} s; it is killed")
             self.children.kill(name)
 
     def report(self) -> None:
-        """Tell the service which processes run."""
+        """Report the running processes to the daemon."""
         self._send(channel.Processes(self.children.running(), self._request, self.cannot_suspend))
 
     # ---------------------------------------------------------------- upgrades
 
     def stand_in(self) -> None:
-        """Only send signals to the processes from now on, because they are no children of this process."""
+        """Switch to stand-in mode: only signal the processes, because they are not children of this process."""
         self.is_stand_in = True
         for child in self.children.table.values():
             if child.handle >= 0:
                 self._selector.unregister(child.handle)
 
     def take_over(self, former: Iterable[FormerChild], upgrade: str, now: float) -> None:
-        """Watch the processes of the sentinel's former program. `upgrade` is the id of the upgrade."""
+        """Adopt the processes from before a re-exec. `upgrade` is the ID of the upgrade."""
         self.children.take_over(former, now)
         self.children.end(CONSOLE)  # the next browser starts the one of this release
         self._upgrade = upgrade
 
     def replace_service(self, now: float) -> None:
-        """Start the service of this release. The former service works until the new one has connected.
+        """Start this release's daemon. The previous daemon works until the new one has connected.
 
-        Until then, the new service has no precedence, so that its start does not delay the programs of resources.
+        Until then the new daemon has normal priority, so that its start does not delay the resources' programs.
         """
         if SERVICE in self.children.running():
             self.children.rename(SERVICE, FORMER_SERVICE, SERVICE_PROGRAM).replaced = True
             self.children.keep(SERVICE, SERVICE_PROGRAM, now)
 
     def service_connected(self, now: float) -> None:
-        """Finish an upgrade, because a service of this release has connected."""
-        self.children.kill(FORMER_SERVICE)  # two services must never act for one node
+        """Finish an upgrade, because this release's daemon has connected."""
+        self.children.kill(FORMER_SERVICE)  # two daemons must never act for one node
         if self._upgrade:
             self._request, self._upgrade = self._upgrade, ""
             self.children.make_essential(SERVICE)
@@ -181,10 +181,9 @@ class NodeProcesses:
         self.report()
 
     def _replace_hosts(self, now: float) -> None:
-        """Start a resource host of this release. The former hosts get other names and keep what runs in them.
+        """Start a resource host of this release. The previous hosts are renamed and keep their resources.
 
-        The service has just connected, so it does not know any host yet. It ends a former host when nothing runs there
-        any more.
+        The daemon has just connected, so it knows no host yet. It stops a previous host once nothing runs there.
         """
         folder = self._file_paths.hosts
         for child, pid in self.children.running().items():
@@ -193,18 +192,18 @@ class NodeProcesses:
                 continue
             names = (f"{FORMER_PREFIX}{number}" for number in itertools.count(1))
             former = next(name for name in names if f"{HOST_PREFIX}{name}" not in self.children.table)
-            with contextlib.suppress(OSError):  # its start notes have its previous name
+            with contextlib.suppress(OSError):  # its start markers have its previous name
                 (folder / f"{former}.pid").write_text(str(pid))
             with contextlib.suppress(FileNotFoundError):  # the host is just starting, so it has no resource yet
                 (folder / f"{host}.sock").rename(folder / f"{former}.sock")
                 self.children.rename(child, f"{HOST_PREFIX}{former}", self._host_argv(former))
                 self._holdings_server.holdings.rename_host(host, former)
-                # The next host of this name would kill the control group that this file names, with the former host.
+                # Otherwise the next host of this name would kill the cgroup named in this file, with the previous host.
                 (folder / f"{host}.group").rename(folder / f"{former}.group")
         self.run_host("shared", now)
 
     def host_of(self, process: int) -> str:
-        """Return the name of the resource host with this process id; "" if there is none."""
+        """Return the name of the resource host with this PID, or ""."""
         names = (name for name, pid in self.children.running().items() if pid == process)
         return next((name.removeprefix(HOST_PREFIX) for name in names if name.startswith(HOST_PREFIX)), "")
 
@@ -220,8 +219,8 @@ class NodeProcesses:
     def _may_start(self, name: str) -> bool:
         """Return True if a process may start.
 
-        A resource host may start only when all programs and addresses of the former host have ended. The service relies
-        on this: if a resource host has ended, the resources of that host have also ended.
+        A resource host may start only when all programs and addresses of its predecessor are gone. The daemon relies on
+        this: if a resource host has died, so have its resources.
         """
         if self.is_stand_in:
             return False

@@ -1,8 +1,8 @@
-"""Report to the service which paths to other nodes work.
+"""Report to the daemon which paths to other nodes work.
 
-The report is sent at once if a path is lost or works again, otherwise every second. The sentinel also logs one line for
-every path that is lost or works again. The line for a lost path lists the last heartbeats on this path (behaviours 02
-§4.1, rule 3). The sentinel loads this module, so this module uses only Python's standard library.
+A report is sent immediately when a path is lost or recovers, otherwise every second. The sentinel also logs each such
+change; the line for a lost path lists its last heartbeats (behaviours 02 §4.1, rule 3). The sentinel imports this
+module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SERVICE_STALLED_MS: Final = 10_000
 
 
 class PathReporter:
-    """Decides when the service needs a new report about the paths of this node."""
+    """Decides when the daemon needs a new report about this node's paths."""
 
     def __init__(self, exchange: HeartbeatExchange) -> None:
         self._exchange = exchange
@@ -29,11 +29,11 @@ class PathReporter:
         self._report_at = 0.0
 
     def resend_all(self) -> None:
-        """Make a report due at once, because a service has just connected."""
+        """Make a report due immediately, because a daemon has just connected."""
         self._report_at = 0.0
 
     def due_report(self, links: PeerMonitor, now: float) -> channel.Paths | None:
-        """Return the report for the service if one is due now, otherwise None."""
+        """Return the report for the daemon if one is due, otherwise None."""
         paths = self._exchange.paths
         paths.check_time(now)
         lost = paths.lost()

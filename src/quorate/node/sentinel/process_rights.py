@@ -1,11 +1,10 @@
-"""Take from each process that the sentinel starts the rights that it does not need (decision 0152).
+"""Drop the privileges that a child of the sentinel does not need (decision 0152).
 
-This code runs in the new process, before its program is executed. The kernel may refuse to take a right away, for
-example in a container. The process then keeps the right, and its log names the effect.
+This code runs in the child, between fork and exec. The kernel may refuse, for example in a container. The process then
+keeps the privilege, and its log names the effect.
 
-A database process gets a mount namespace with a new, nearly empty root. So a database process never keeps a file system
-in use that belongs to a resource and moves to another node. The sentinel loads this module, so this module uses only
-Python's standard library.
+An etcd process gets a mount namespace with a new, nearly empty root, so it never keeps a resource's file system busy
+during a move. The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -32,28 +31,27 @@ _SYSTEM: Final = (
     *("/usr", "/opt", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/etc/alternatives", "/etc/ld.so.cache"),
     *("/etc/localtime", "/dev/null", "/proc", "/sys"),
 )
-"""The folders and files of this machine that a database process sees: programs, libraries, the time zone and kernel
-data."""
+"""The system paths that an etcd process sees: programs, libraries, the time zone and kernel data."""
 _LINKS: Final = ("*", "*/member/*")
-"""Places in the folder of a database where an administrator may have put a link to another disk."""
+"""Where in etcd's data directory an administrator may have put a symlink to another disk."""
 CONSOLE_MEMORY_BYTES: Final = 512 << 20
-"""The largest memory for the data of the web console, which normally needs a tenth of it."""
+"""The web console's RLIMIT_DATA. It normally needs a tenth of this."""
 CONSOLE_OUT_OF_MEMORY_SCORE: Final = 1000
-"""The highest score: if memory runs out, the kernel ends the console before any program of a resource."""
+"""The highest `oom_score_adj`: the OOM killer picks the console before any program of a resource."""
 
 
 class ProcessRights:
-    """Takes rights from the processes of one node. Call an object of this class in the new process."""
+    """Drops the privileges of a node's processes. Call an instance in the child, before exec."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         self._keys = file_paths.pki
         self._hidden = file_paths.hosts
         self._console = file_paths.console
         self._data = {"etcd": file_paths.store, "temporary-member": file_paths.run / "temporary-member"}
-        """The folder to which each database process writes, by the name of the process."""
+        """The directory to which each etcd process writes, by process name."""
 
     def __call__(self, child: Child) -> None:
-        """Take rights from this process, which will run the program of `child`."""
+        """Drop the privileges of this process, which is about to exec `child`."""
         refused: list[str] = []
         if child.name in self._data:
             with _collect_refusals(refused, "it can see all files"):
@@ -68,13 +66,12 @@ class ProcessRights:
         elif child.essential:
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
                 _forbid(capabilities.NEVER_NEEDED)
-        # A resource host keeps all its rights. If it lost a right, the programs of resources would lose that right,
-        # too.
+        # A resource host keeps all its privileges, because the resources' programs inherit them.
         if refused:
             log(f"process {child.name} has more rights than it needs: {'; '.join(refused)}")
 
     def _confine_console(self) -> None:
-        """Limit the memory, and give up root. Raises OSError: without these limits, the console must not run."""
+        """Limit the memory and drop root. Raises OSError: the console must not run without these limits."""
         user_id, group_id = console_ids()
         limit = min(one for one in (CONSOLE_MEMORY_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0)
         resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))
@@ -87,14 +84,14 @@ class ProcessRights:
             if any(map(_is_in_closed_folder, code)):  # for example, Quorate was installed below /root
                 os.umask(0o022)
                 self._see_only(code, folder, (Path(sys.executable),))
-        os.chdir(folder)  # the console finds its sockets here, whatever the rights of the folders above are
+        os.chdir(folder)  # the console finds its sockets here, regardless of the parents' permissions
         if user_id != os.geteuid():
             os.setgroups(())
             os.setresgid(group_id, group_id, group_id)
             os.setresuid(user_id, user_id, user_id)
 
     def _see_only(self, readable: Iterable[Path], data: Path, needed: Iterable[Path]) -> None:
-        """Enter a mount namespace in which this process sees only programs, some `readable` folders, and its `data`.
+        """Enter a mount namespace that shows only programs, the `readable` directories, and `data`.
 
         Raises OSError if the kernel refuses. The process then sees the same files as before.
         """
@@ -102,7 +99,7 @@ class ProcessRights:
         kernel.unshare(kernel.CLONE_NEWNS)
         try:
             kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_SLAVE)
-            root = self._hidden  # the new root is mounted here; any folder that the process does not need would do
+            root = self._hidden  # the mount point of the new root; any unneeded directory would do
             kernel.mount("tmpfs", str(root), "tmpfs", kernel.MS_NOSUID)
             for path in map(Path, _SYSTEM):
                 _bind_system_path(root, path)
@@ -111,8 +108,7 @@ class ProcessRights:
             _bind_mount(root, data.absolute(), kernel.MS_REC)
             _make_read_only(root)
             kernel.change_root(str(root))
-            # Check that the files are visible. A database that does not find its files does not start, or starts
-            # without its data.
+            # Check that the files are visible. Without them, etcd fails to start, or starts without its data.
             linked = (path for pattern in _LINKS for path in data.glob(pattern) if path.is_symlink())
             for path in (*needed, data, *linked):
                 path.stat()
@@ -125,7 +121,7 @@ class ProcessRights:
 
 @contextlib.contextmanager
 def _collect_refusals(refused: list[str], effect: str) -> Iterator[None]:
-    """Continue if the kernel refuses the commands in this context, and add the effect to `refused`."""
+    """Suppress an OSError in this context, and add `effect` to `refused`."""
     try:
         yield
     except OSError as problem:
@@ -133,13 +129,13 @@ def _collect_refusals(refused: list[str], effect: str) -> Iterator[None]:
 
 
 def _paths_in(words: Iterable[str]) -> list[Path]:
-    """Return the files and folders that a command line names and that exist."""
+    """Return the existing paths that a command line names."""
     values = (word.partition("=")[2] if word.startswith("--") else word for word in words)
     return [path for path in map(Path, values) if path.is_absolute() and path.exists()]
 
 
 def _code_folders() -> list[Path]:
-    """Return the folders with Python and Quorate that are not among those of the system. None is inside another one."""
+    """Return the outermost non-system directories that contain Python and Quorate."""
     names = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix), *sys.path)
     found = list[Path]()
     for path in sorted({Path(name) for name in names if name.startswith("/") and name != "/"}):
@@ -149,7 +145,7 @@ def _code_folders() -> list[Path]:
 
 
 def _is_in_closed_folder(path: Path) -> bool:
-    """Return True if ordinary users cannot enter one of the folders above this path."""
+    """Return True if ordinary users cannot traverse one of this path's parents."""
     return any(not folder.stat().st_mode & stat.S_IXOTH for folder in (*path.parents, *path.resolve().parents))
 
 
@@ -159,7 +155,7 @@ def _forbid(numbers: Iterable[int]) -> None:
 
 
 def _bind_system_path(root: Path, path: Path) -> None:
-    """Make a system file or folder visible below the new root, if this machine has it. Raises OSError."""
+    """Make a system path visible below the new root, if this machine has it. Raises OSError."""
     if path.is_symlink():  # for example /lib, if it is a link to usr/lib
         mounted_path = _path_below(root, path)
         mounted_path.parent.mkdir(parents=True, exist_ok=True)
@@ -169,7 +165,7 @@ def _bind_system_path(root: Path, path: Path) -> None:
 
 
 def _bind_mount(root: Path, path: Path, flags: int = 0) -> Path:
-    """Make a file or folder visible below the new root, and return its path there. Raises OSError."""
+    """Bind-mount a path below the new root, and return its path there. Raises OSError."""
     mounted_path = _path_below(root, path)
     if path.is_dir():
         mounted_path.mkdir(parents=True, exist_ok=True)

@@ -1,9 +1,9 @@
-"""Start, watch, restart and end the processes of one node below the sentinel (design §2).
+"""Start, monitor, restart and stop the sentinel's child processes (design §2).
 
-All processes of a node are children of the sentinel. If the sentinel ends, the kernel kills its children (parent-death
-signal). Each child writes to its own log file, and the sentinel watches it through a pid handle. A child that ends by
-itself is started again, the first time at once. If a child ends again and again, the pauses before its restarts grow.
-The sentinel loads this module, so this module uses only Python's standard library.
+All processes of a node are children of the sentinel. If the sentinel exits, the kernel kills them (parent-death
+signal). Each child writes to its own log file, and is monitored through a pidfd. A child that exits by itself is
+restarted: immediately the first time, then with exponential backoff. The sentinel imports this module, so it uses only
+the standard library.
 """
 
 from __future__ import annotations
@@ -41,24 +41,23 @@ HOST_PREFIX: Final = "host-"
 PAUSE_FIRST_S: Final = 0.05
 PAUSE_LIMIT_S: Final = 5.0
 STEADY_S: Final = 10.0
-"""Seconds after which a running child counts as recovered, so that its next restart is quick again."""
+"""Seconds after which a running child counts as recovered, which resets its backoff."""
 
 START_DELAY_S: Final = 0.02
 START_AGAIN_S: Final = 0.5
 HANG_LIMIT_S: Final = 10.0
-"""Seconds after which a process is killed that was stopped with SIGSTOP, or that does not end on request.
+"""Seconds after which a process is killed if it is stopped by SIGSTOP or ignores a request to exit.
 
-The code of a resource type can make its host ignore signals.
-"""
+A resource type's code can make its host ignore signals."""
 
 USUAL_TIMER_SLACK_US: Final = 50
-"""How late the kernel may end a wait of an ordinary process. Children of a real-time process would have no slack."""
+"""The timer slack of an ordinary process. Children of a real-time process would otherwise have none."""
 DATABASE_TIMER_SLACK_US: Final = 1000
-"""The same for etcd. While etcd works, one of its threads wakes every 20 microseconds without slack (decision 0205)."""
+"""The timer slack of etcd. Without it, a thread of a busy etcd wakes every 20 microseconds (decision 0205)."""
 
 
 def end_with_parent(parent: int) -> None:
-    """Let the kernel kill this process when its parent ends. Call this function in a new process."""
+    """Have the kernel kill this process when its parent exits. Call this after fork."""
     _LIBC.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
     if os.getppid() != parent:
         os._exit(1)
@@ -71,25 +70,21 @@ class Child:
     name: str
     argv: tuple[str, ...]
     essential: bool = False
-    """The node cannot work without this process.
-
-    An essential process gets precedence if the processors are busy. It is one of the last that the kernel kills if
-    memory runs out.
-    """
+    """True if the node cannot work without this process. It gets CPU priority, and the OOM killer picks it late."""
     pid: int = 0
     handle: int = -1
     started_at: float = 0.0
     start_at: float | None = None
     pause_s: float = 0.0
     stopping: bool = False
-    """True if the process was told to end."""
+    """True if the process was told to exit."""
     replaced: bool = False
-    """True if the process may work until its successor takes over. It is not started again."""
+    """True if the process only runs until its successor takes over. It is not restarted."""
 
 
 @dataclass(frozen=True, slots=True)
 class FormerChild:
-    """A process that the next program of the sentinel takes over. The fields are those of `Child`."""
+    """A child process as it is handed over in a re-exec. The fields are those of `Child`."""
 
     name: str
     pid: int
@@ -101,10 +96,9 @@ class FormerChild:
 
 
 class Children:
-    """Starts, watches and ends all child processes of the sentinel.
+    """Starts, monitors and stops all child processes of the sentinel.
 
-    `on_started` is called with each child that was started. `on_ended` is called with each child that has ended, and
-    its wait status.
+    `on_started` is called with each started child, and `on_ended` with each exited child and its wait status.
     """
 
     def __init__(
@@ -115,10 +109,10 @@ class Children:
         may_start: Callable[[str], bool] = lambda _: True,
         confine: Callable[[Child], None] = lambda _: None,
     ) -> None:
-        """Prepare an empty table of children. `may_start` returns True if the child with that name may start now.
+        """Create an empty table of children.
 
-        If `may_start` returns False, it is called again later. `confine` is called in each new process, before its
-        program is executed.
+        `may_start` returns True if the named child may start now; otherwise it is called again later. `confine` is
+        called in each child, between fork and exec.
         """
         self._log = folder
         self._on_started = on_started
@@ -126,13 +120,13 @@ class Children:
         self._may_start = may_start
         self._confine = confine
         self.groups: NodeGroups | None = None
-        """The control groups for the children. If it is None, they stay in the sentinel's control group."""
+        """The cgroups for the children. With None, they stay in the sentinel's cgroup."""
         self.proxy = Proxy()
         self.table: dict[str, Child] = {}
         self._hanging_since: dict[tuple[str, int], float] = {}
 
     def keep(self, name: str, argv: tuple[str, ...], now: float, *, essential: bool = False) -> None:
-        """Keep a process with this name running. A repeated call with the same arguments changes nothing."""
+        """Keep a process with this name running. Idempotent."""
         child = self.table.get(name)
         if child is not None and child.argv == argv and not child.stopping:
             return
@@ -143,7 +137,7 @@ class Children:
         self.start_due(now)
 
     def state(self) -> tuple[FormerChild, ...]:
-        """Return all processes that run or must run, for the next program of this sentinel."""
+        """Return all processes that run or must run, for the hand-over in a re-exec."""
         return tuple(
             FormerChild(
                 child.name,
@@ -159,10 +153,10 @@ class Children:
         )
 
     def take_over(self, former: Iterable[FormerChild], now: float) -> None:
-        """Watch the processes that the sentinel's former program started, and start those that are missing.
+        """Adopt the children from before a re-exec, and schedule the start of those that are missing.
 
-        A process that has ended meanwhile can still be watched, because nobody has read its exit status yet. Raises
-        OSError if a process cannot be watched.
+        A child that has exited meanwhile is still a zombie, so it can be adopted too. Raises OSError if a process
+        cannot be monitored.
         """
         for one in former:
             child = self.table[one.name] = Child(
@@ -175,9 +169,9 @@ class Children:
                 child.start_at = now
 
     def rename(self, name: str, new_name: str, argv: tuple[str, ...]) -> Child:
-        """Give a running process another name, so that a successor can start under its name.
+        """Rename a running process, so that a successor can start under its name.
 
-        If the process ends, the command line `argv` starts it again under its new name.
+        If the process exits, it is restarted with `argv` under its new name.
         """
         child = self.table.pop(name)
         child.name, child.argv = new_name, argv
@@ -185,7 +179,7 @@ class Children:
         return child
 
     def make_essential(self, name: str) -> None:
-        """Give a running process precedence from now on, because it takes over the work of a former one."""
+        """Raise a running process's priority, because it takes over from its predecessor."""
         child = self.table[name]
         child.essential = True
         raise_priority(child.pid)
@@ -193,14 +187,14 @@ class Children:
             join_group(self.groups.node, child.pid)
 
     def end(self, name: str, number: int = signal.SIGTERM) -> None:
-        """Send a signal that ends the process, and do not start the process again."""
+        """Send a signal to stop the process, and do not restart it."""
         child = self.table.get(name)
         if child is not None:
             child.stopping, child.start_at = True, None
             self.kill(name, number)
 
     def kill(self, name: str, number: int = signal.SIGKILL) -> None:
-        """Send a signal to the process. If the process ends, it is started again, unless `end` was called for it."""
+        """Send a signal to the process. If it exits, it is restarted, unless `end` was called for it."""
         child = self.table.get(name)
         if child is not None and child.handle >= 0:
             try:
@@ -209,7 +203,7 @@ class Children:
                 return
 
     def running(self) -> dict[str, int]:
-        """Return the process id of each running child, by the name of the child."""
+        """Return the PID of each running child, by name."""
         return {name: child.pid for name, child in self.table.items() if child.pid}
 
     def deadline(self) -> float | None:
@@ -217,7 +211,7 @@ class Children:
         return min((c.start_at for c in self.table.values() if c.start_at is not None), default=None)
 
     def start_due(self, now: float) -> None:
-        """Start the children whose pause before a restart is over."""
+        """Start the children whose backoff has passed."""
         for child in self.table.values():
             if child.start_at is not None and now >= child.start_at and not child.pid:
                 child.start_at = None if self._may_start(child.name) else now + START_DELAY_S
@@ -225,10 +219,7 @@ class Children:
                     self._start(child, now)
 
     def reap(self, name: str, now: float) -> None:
-        """Read the exit status of a child that has ended.
-
-        Call this function when the pid handle of the child becomes readable.
-        """
+        """Reap an exited child and schedule its restart. Call this when its pidfd becomes readable."""
         child = self.table[name]
         _, status = os.waitpid(child.pid, 0)
         os.close(child.handle)
@@ -241,7 +232,7 @@ class Children:
         self._on_ended(child, status)
 
     def hanging(self, now: float) -> list[str]:
-        """Return the names of the children that have been stopped, or told to end, for at least `HANG_LIMIT_S` seconds.
+        """Return the children that have been stopped by a signal, or told to exit, for at least `HANG_LIMIT_S`.
 
         The time counts from the first call that found the child in this state.
         """
@@ -263,7 +254,7 @@ class Children:
         blocked = signal.pthread_sigmask(signal.SIG_BLOCK, ENDING_SIGNALS)
         try:
             pid = os.fork()
-        except OSError as problem:  # no process can be created now; existing processes must go on
+        except OSError as problem:  # fork fails for now; the existing processes must keep running
             log(f"process {child.name} cannot be started: {problem}; the sentinel tries again")
             child.start_at = now + START_AGAIN_S
             signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
@@ -290,7 +281,7 @@ class Children:
         return etcd_environment() if name in {"etcd", "temporary-member"} else quorate_environment()
 
     def _run_program(self, child: Child, output_path: Path, parent: int) -> None:
-        """Run the program in the new process. Never returns."""
+        """Set up the forked child and exec its program. Never returns."""
         try:
             os.setsid()
             end_with_parent(parent)
@@ -311,10 +302,10 @@ class Children:
                 reset_priority()
                 if self.groups is not None:
                     join_group(self.groups.hosts if child.name.startswith(HOST_PREFIX) else self.groups.tools)
-            with contextlib.suppress(OSError):  # the process only needs more processor time
+            with contextlib.suppress(OSError):  # without it, the process merely uses more CPU time
                 kernel.set_timer_slack(DATABASE_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
             self._confine(child)
-            end_with_parent(parent)  # the kernel forgets this when the user changes
+            end_with_parent(parent)  # the kernel clears the parent-death signal when the user changes
             os.execve(child.argv[0], list(child.argv), self._environment(child.name))  # noqa: S606
         except OSError as problem:
             os.write(2, f"{child.argv[0]}: {problem}\n".encode())

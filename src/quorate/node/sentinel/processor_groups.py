@@ -1,18 +1,16 @@
-"""Divide the processes of a node into control groups, so that resources can be frozen and cannot starve the node.
+"""Split a node's processes into cgroups, so that resources can be frozen and cannot starve the node.
 
-One group is for the sentinel, the service and the database, one for resource hosts and programs, and one for the rest,
-such as the console. All are below the control group in which the sentinel was started. Its manager must have delegated
-this group to Quorate (systemd: `Delegate=yes`).
+One cgroup is for the sentinel, the daemon and etcd, one for resource hosts and programs, and one for the rest, such as
+the console. All are below the cgroup in which the sentinel was started, which must be delegated to Quorate (systemd:
+`Delegate=yes`).
 
-Within one control group, the nice value counts for each thread, so a program with hundreds of busy threads outweighs
-the service. Between control groups, only their weight counts, not the number of threads. For this, the kernel must
-offer weights in the delegated group (version 2, controller `cpu`).
+Within a cgroup, the nice value applies per thread, so a program with hundreds of busy threads outweighs the daemon.
+Between cgroups only their weight counts. That requires the cgroup v2 `cpu` controller in the delegated cgroup.
 
-The resource hosts have their own control group below the group for resources. So `adapters.program_groups` can add
-groups with limits for programs beside the group of the hosts. The kernel allows such groups only below a group without
-processes.
+The resource hosts have their own cgroup below the one for resources, so that `adapters.program_groups` can add sibling
+cgroups with limits for programs. The kernel allows those only below a cgroup without processes.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -28,58 +26,55 @@ from quorate.adapters.program_groups import HOSTS, is_delegated
 from quorate.files.control_groups import control_group_folder, control_group_of
 
 NODE, RESOURCES, TOOLS = "node", "resources", "tools"
-"""The names of the control groups."""
+"""The names of the cgroups."""
 NODE_WEIGHT: Final = 1000
 RESOURCES_WEIGHT: Final = 100
-"""The weight of the control group for resources. 100 is the kernel's default."""
+"""The `cpu.weight` of the cgroup for resources. 100 is the kernel's default."""
 _LIMITING: Final = ("memory", "pids")
-"""The controllers of the kernel that limit the memory and the processes of a single program."""
+"""The cgroup controllers that limit a single program's memory and number of processes."""
 
 
 class NotDivided(Exception):
-    """The control group was not divided, so all processes of the node share one group.
-
-    The text of the exception has the reason.
-    """
+    """The node's cgroups could not be created, so all its processes share one. The message says why."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeGroups:
-    """The control groups of one node, below the group that was delegated to it."""
+    """The cgroups of one node, below its delegated cgroup."""
 
     top: Path
 
     @property
     def node(self) -> Path:
-        """The group of the processes without which the node cannot work."""
+        """The cgroup of the processes that the node cannot work without."""
         return self.top / NODE
 
     @property
     def resources(self) -> Path:
-        """The group with everything that the resource hosts start, except systemd units."""
+        """The cgroup of everything that the resource hosts start, except systemd units."""
         return self.top / RESOURCES
 
     @property
     def hosts(self) -> Path:
-        """The group of the resource hosts."""
+        """The cgroup of the resource hosts."""
         return self.resources / HOSTS
 
     @property
     def tools(self) -> Path:
-        """The group of all other processes. They have no precedence, and are never frozen."""
+        """The cgroup of all other processes. They have no CPU priority, and are never frozen."""
         return self.top / TOOLS
 
     @property
     def has_weights(self) -> bool:
-        """True if the kernel divides the processor time between the groups."""
+        """True if the kernel distributes CPU time between the cgroups by weight."""
         return (self.node / "cpu.weight").exists()
 
 
 def divide_group() -> NodeGroups:
-    """Make the control groups of this node, and move the sentinel into the one with more weight.
+    """Create this node's cgroups, and move the sentinel into the one with the highest weight.
 
-    The sentinel must be alone in its present control group. Nothing changes if the former program of this process has
-    already divided the group. Raises NotDivided.
+    The sentinel must be alone in its current cgroup. After a re-exec, the existing cgroups are reused. Raises
+    NotDivided.
     """
     if not (name := control_group_of()):
         raise NotDivided("this kernel does not have control groups of version 2")
@@ -107,14 +102,11 @@ def divide_group() -> NodeGroups:
 
 
 def join_group(group: Path, process: int = 0) -> None:
-    """Move a process into `group`. The default is this process.
-
-    If this control group no longer exists, the process stays in its present group.
-    """
+    """Move a process (by default this one) into the cgroup `group`. Do nothing if that no longer exists."""
     with contextlib.suppress(OSError):
         (group / "cgroup.procs").write_text(str(process))
 
 
 def _switch_on(group: Path, controllers: Sequence[str]) -> None:
-    """Let the control groups below `group` use these controllers. Raises OSError."""
+    """Enable these controllers for the children of `group`. Raises OSError."""
     (group / "cgroup.subtree_control").write_text(" ".join(f"+{controller}" for controller in controllers))

@@ -1,11 +1,11 @@
-"""Run the sentinel process: its loop waits for input and carries out what `node.sentinel.loop` decides (design §2).
+"""The sentinel process: its loop waits for input and executes what `node.sentinel.loop` decides (design §2).
 
-Each step of the loop first reads the messages that have arrived, then checks the time, then carries out the decisions.
-When the lease expires, the sentinel freezes or ends all programs of resources and removes their addresses, even if the
-service or the resource hosts hang.
+Each step reads the messages that have arrived, checks the timers, and executes the decisions. When the lease expires,
+the sentinel freezes or kills all programs of resources and removes their addresses, even if the daemon or the resource
+hosts hang.
 
-The sentinel is small on purpose: it uses plain dataclasses and the standard library. The sentinel's memory is never
-swapped out, and the sentinel has real-time priority if the machine allows that.
+The sentinel is small on purpose: it uses plain dataclasses and the standard library. Its memory is never swapped out,
+and it has real-time priority if the machine allows that.
 """
 
 from __future__ import annotations
@@ -52,25 +52,23 @@ from quorate.wire import sentinel_channel as channel
 from quorate.wire.lease_page import LeaseWriter, incarnation_hash
 
 ENDS_RESOURCES: Final = "ending all programs and addresses"
-"""The first words of the log line about this stop. The lab counts the lines with these words."""
+"""The prefix of the log line about terminating all resources. The lab counts these lines."""
 STOPPING: Final = "the node is stopping"
 CHILD_END_LIMIT_S: Final = 5.0
-"""Seconds after SIGTERM until a child is killed. A child that hangs must not keep the node from stopping."""
+"""Seconds between SIGTERM and SIGKILL for a child. A hung child must not keep the node from stopping."""
 CHECK_INTERVAL_S: Final = 0.04
 """Seconds between two checks of processes, paths and routes. A lost network is only noticed after several heartbeats.
 """
 QUIET_CHECK_INTERVAL_S: Final = 0.5
 """Seconds between two checks while no path is about to be lost, or has just returned."""
 STALL_S: Final = 0.3
-"""If a step is this many seconds late, the machine did not run the sentinel, and perhaps other processes, for a while.
-"""
+"""A step that is this many seconds late means that the sentinel, and perhaps the whole machine, has stalled."""
 BIND_RETRY_INTERVAL_S: Final = 2.0
 """Seconds between two checks for addresses of this node that appear late, and for routes that the kernel removed."""
 BIND_CHECK_INTERVAL_S: Final = 10.0
-"""Seconds between two checks for addresses while every address has its socket and every path works.
+"""Seconds between checks for addresses while every address has its socket and every path works.
 
-Each check asks the kernel for all addresses, which takes as long as ten heartbeats.
-"""
+Each check lists all addresses from the kernel, which takes as long as ten heartbeats."""
 
 
 class Sentinel:
@@ -82,9 +80,9 @@ class Sentinel:
     def __init__(
         self, file_paths: FilePaths, options: dict[str, object], lock: int, former: HandOver | None = None
     ) -> None:
-        """Prepare all parts. `former` is the state of the program whose work this program continues.
+        """Set up all parts. `former` is the state from before a re-exec, and `lock` the lock file's descriptor.
 
-        Without `former`, first end everything that a former sentinel has left. `lock` is the open lock file.
+        Without `former`, first terminate everything that a previous sentinel has left.
         """
         self.file_paths = file_paths
         self.done = False
@@ -132,7 +130,7 @@ class Sentinel:
             paces=known.paces,
             now=boot_time_s(),
         )
-        with contextlib.suppress(OSError, ValueError):  # missing at the first start; a damaged file is ignored
+        with contextlib.suppress(OSError, ValueError):  # missing at the first start; a corrupt file is ignored
             self.loop.exchange.seen_logs = seen_logs.decode(file_paths.seen_logs.read_bytes())
         port = int(cast("int", options.get("heartbeat_port", 7401)))
         self._network = HeartbeatSockets(
@@ -176,7 +174,7 @@ class Sentinel:
                 self._lease_page,
                 lambda groups: self.loop.settled(groups, boot_time_s()),
             )
-            self._freezer.kill_all()  # a former sentinel can have left it frozen
+            self._freezer.kill_all()  # a previous sentinel may have left it frozen
         agents.children.groups = self._processes.children.groups
         self._next_program = NextProgram(
             file_paths,
@@ -195,13 +193,11 @@ class Sentinel:
         self._stop_limit_at = 0.0
         self._kill_at = 0.0
         self._archive_suffix = ""
-        """The suffix for the new name of the state folder, which is renamed when the sentinel ends.
-
-        If the suffix is empty, the folder is not renamed.
-        """
+        """The suffix with which the state directory is archived when the sentinel exits. If empty, it is not
+        archived."""
 
     def start(self) -> None:
-        """Open the sockets, and start the shared resource host and the service."""
+        """Open the sockets, and start the shared resource host and the daemon."""
         former = self._former
         self._holdings_server.listen(self.file_paths.holdings_socket, former.hosts if former else ())
         reader, writer = socket.socketpair()
@@ -212,14 +208,14 @@ class Sentinel:
         for number in ENDING_SIGNALS:
             signal.signal(number, lambda *_: None)
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, ENDING_SIGNALS)  # the sentinel's former program had blocked them
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, ENDING_SIGNALS)  # they were blocked for the re-exec
         now = boot_time_s()
         if former is not None:
             self._resume(former, now)
         self._processes.start(now)
 
     def _resume(self, former: HandOver, now: float) -> None:
-        """Continue the work of the former program. Its processes still run."""
+        """Resume after a re-exec. The child processes are still running."""
         for message in former.messages:
             self._handle_message(message)
         self.loop.resume(former.loop, now)
@@ -234,10 +230,7 @@ class Sentinel:
         log("the sentinel has replaced its program; no lease has ended")
 
     def _state(self) -> HandOver | None:
-        """Return what the next program of this sentinel needs.
-
-        None if the sentinel must first finish something that its next program could not continue.
-        """
+        """Return the state for a re-exec, or None while something is in progress that cannot be handed over."""
         loop, service, hosts = (
             self.loop.state(),
             self._service_connection.descriptor,
@@ -260,7 +253,7 @@ class Sentinel:
     # ---------------------------------------------------------------- the loop
 
     def step(self) -> None:
-        """Do one step of the loop: wait for input, read all of it, check the time, and carry out the decisions."""
+        """Run one iteration: wait for input, read all of it, check the timers, and execute the decisions."""
         now = boot_time_s()
         due = [self.loop.deadline()]
         for when in (self._stop_limit_at or None, self._kill_at or None, self._processes.deadline(), self._bind_at):
@@ -271,7 +264,7 @@ class Sentinel:
         for callback in dict.fromkeys(key.data for key, _ in ready):  # all heartbeat sockets have the same callback
             callback()
         now = boot_time_s()
-        if now - max(self._stepped_at, wake_at) > STALL_S:  # the machine can also stop while the sentinel works
+        if now - max(self._stepped_at, wake_at) > STALL_S:  # the machine can also stall while the sentinel works
             self._processes.hang_detector.stalled(now)
             self.loop.exchange.paths.stalled(now)
         self._stepped_at = now
@@ -349,10 +342,10 @@ class Sentinel:
                     self._watchdog.arm()  # a node gets its first lease right after its admission
                     self.loop.watchdog_s = self._watchdog.armed_s
                 case ServiceHung():
-                    pass  # the coordinator's role is released already; `HangDetector` decides if the service is killed
+                    pass  # the coordinator role is already released; `HangDetector` decides about a kill
 
     def _replace_programs(self) -> None:
-        """Replace the service or this program, if that is due. The lease was renewed just now."""
+        """Replace the daemon or re-execute the sentinel, if that is due. Called right after a lease renewal."""
         if self._former is not None:
             self._former = None
             self._processes.replace_service(boot_time_s())
@@ -375,7 +368,7 @@ class Sentinel:
         self.loop.learn(self._network.peers(), boot_time_s())
         self._checked_at = 0.0
 
-    # ---------------------------------------------------------------- the service
+    # ---------------------------------------------------------------- the daemon
 
     def _service_connected(self) -> None:
         self.loop.report_now(boot_time_s())
@@ -383,7 +376,7 @@ class Sentinel:
         self._path_reporter.resend_all()
         self._checked_at = 0.0
         if self._stop_limit_at:
-            self._service_connection.send(channel.StopNode())  # the former service did not finish the stop
+            self._service_connection.send(channel.StopNode())  # the previous daemon did not finish the stop
 
     def _handle_message(self, message: channel.ToSentinel | channel.ToService) -> None:
         now = boot_time_s()
@@ -417,7 +410,7 @@ class Sentinel:
                 self._handle_process_command(message, now)
 
     def _handle_process_command(self, message: channel.ToSentinel | channel.ToService, now: float) -> None:
-        """Start, end or replace processes of this node, as the service asks."""
+        """Start, stop or replace this node's processes, as the daemon requests."""
         match message:
             case channel.RunProcess(name=name, argv=argv):
                 self._processes.children.keep(name, argv, now, essential=True)
@@ -446,12 +439,12 @@ class Sentinel:
             case _:
                 log(f"the service sent {type(message).__name__}, which only the sentinel may send")
 
-    # ---------------------------------------------------------------- endings
+    # ---------------------------------------------------------------- lease expiry
 
     def _limit_suspension(self) -> None:
-        """Let the lease suspend groups, unless this process must end all resources with the lease.
+        """Let the lease suspend groups, unless this process must terminate all resources when it expires.
 
-        A stand-in is not the parent of the resource hosts, so its end would not end them.
+        A stand-in is not the parent of the resource hosts, so its death would not kill them.
         """
         known = self._settings.get(SuspendLimits)
         if (
@@ -465,7 +458,7 @@ class Sentinel:
             self.loop.limit_suspension(None)
 
     def _use_freezer(self, effect: Suspend | KeepOnly | Resume | None) -> None:
-        """Carry out an effect of a suspension, or check it. End the incarnation if something may still run."""
+        """Execute or check an effect of a suspension. Terminate the incarnation if something may still be running."""
         if self._freezer is None or self.loop.lease.revoked:
             return
         try:
@@ -503,14 +496,14 @@ class Sentinel:
         if self._stop_limit_at or not self._service_connection.connected:
             self._end_node()
         else:
-            if self.loop.lease.suspension is not None:  # frozen groups cannot stop in order
+            if self.loop.lease.suspension is not None:  # frozen groups cannot stop gracefully
                 self.loop.end(STOPPING, boot_time_s())
             self._stop_limit_at = boot_time_s() + float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
             self._limit_suspension()
             self._service_connection.send(channel.StopNode())
 
     def _end_node(self) -> None:
-        """Stop all processes of the node: first the programs of resources, then hosts, service and database."""
+        """Stop all processes of the node: first the resources' programs, then the hosts, the daemon and etcd."""
         self._stopping = True
         self._stop_limit_at = 0.0
         self._kill_at = boot_time_s() + CHILD_END_LIMIT_S
@@ -520,10 +513,10 @@ class Sentinel:
             self._processes.children.end(name)
 
     def close(self) -> None:
-        """Clean up when the sentinel ends.
+        """Clean up before the sentinel exits.
 
         Disarm the watchdog if that is safe, remove the packet filter if it protects no address, and remove the sockets.
-        If the node has left the cluster, rename its state folder.
+        If the node has left the cluster, archive its state directory.
         """
         self._watchdog.disarm_if_safe(safe=self.loop.lease.safe(boot_time_s()))
         self._address_guard.close()
@@ -547,7 +540,7 @@ def _read_options(file_paths: FilePaths) -> dict[str, object]:
 def main() -> int:
     """Run the sentinel in the foreground until the node is stopped. Return the exit status.
 
-    With `CONTINUE`, continue the work of the former program of this process. With `TRY`, only try to do so.
+    With `CONTINUE`, resume after a re-exec. With `TRY`, only do a dry run of that.
     """
     file_paths = FilePaths.from_environment()
     if TRY in sys.argv:
@@ -566,9 +559,9 @@ def main() -> int:
         if CONTINUE in sys.argv:
             harden(_read_options(file_paths))  # the lease depends on this program as soon as it has taken over
             former = take_over(file_paths, int(sys.argv[-1]))
-        # Take the lock before any file is read or changed. A second sentinel would end the programs and addresses of
-        # the first one. Wait for a former sentinel that is still ending: a stop is reported as finished as soon as the
-        # service has ended.
+        # Take the lock before any file is read or changed: a second sentinel would terminate the first one's programs
+        # and addresses. Wait for a previous sentinel that is still exiting, because a stop is reported as finished as
+        # soon as the daemon has exited.
         lock = former.lock if former else lock_for_process(file_paths.sentinel_lock, 2 * CHILD_END_LIMIT_S)
         if lock is None:
             log("this node already runs; nothing was changed")
@@ -586,7 +579,7 @@ def main() -> int:
     if former is None:
         harden(options)
     sentinel.start()
-    gc.freeze()  # the modules stay loaded, so no collection of unused objects has to look at them
+    gc.freeze()  # the modules stay loaded, so the garbage collector need not scan them
     while not sentinel.done:
         sentinel.step()
     sentinel.close()

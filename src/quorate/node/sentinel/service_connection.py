@@ -1,7 +1,6 @@
-"""Connect the sentinel with the service over a Unix socket.
+"""The sentinel's end of its Unix socket connection to the daemon.
 
-The sentinel has only one connection to a service at a time. The sentinel gives a function `on_message`, which is called
-with every message of the service. The sentinel loads this module, so this module uses only Python's standard library.
+There is at most one such connection at a time. The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -36,7 +35,7 @@ def listen(path: Path, selector: selectors.BaseSelector, accepted: Callable[[soc
 
 
 class ServiceConnection:
-    """Sends messages to the service, and passes the messages of the service to the sentinel."""
+    """Sends messages to the daemon, and passes each of the daemon's messages to `on_message`."""
 
     def __init__(
         self,
@@ -46,10 +45,7 @@ class ServiceConnection:
         on_connect: Callable[[], None],
         former: int = -1,
     ) -> None:
-        """Listen on the socket at `path`.
-
-        `former` is the open connection of the sentinel's former program to the service, or -1.
-        """
+        """Listen on the socket at `path`. `former` is the connection from before a re-exec, or -1."""
         self._selector = selector
         self._on_message = on_message
         self._on_connect = on_connect
@@ -63,9 +59,9 @@ class ServiceConnection:
 
     @property
     def descriptor(self) -> int | None:
-        """The open connection, which the next program of this sentinel can take over; -1 if there is none.
+        """The connection's descriptor for the hand-over in a re-exec, or -1 if there is no connection.
 
-        None if a message is incomplete, so that only this program can go on with the connection.
+        None while a message is incomplete, because that cannot be handed over.
         """
         if self._connection is None:
             return -1
@@ -73,11 +69,11 @@ class ServiceConnection:
 
     @property
     def connected(self) -> bool:
-        """Return True if a service is connected."""
+        """True if a daemon is connected."""
         return self._connection is not None
 
     def _accept(self, connection: socket.socket) -> None:
-        self._drop()  # a new service replaces the former one
+        self._drop()  # a new daemon replaces the previous one
         self._use(connection)
         self._on_connect()
 
@@ -116,11 +112,7 @@ class ServiceConnection:
             self._on_message(message)
 
     def send(self, message: channel.ToService) -> None:
-        """Send a message to the service.
-
-        If the service does not read, only the latest message of each kind waits, because older messages are out of
-        date.
-        """
+        """Send a message to the daemon. If it is not reading, only the latest message of each type stays queued."""
         if self._connection is None:
             return
         former = self._waiting.get(type(message))
@@ -143,7 +135,7 @@ class ServiceConnection:
                 self._unsent = self._unsent[self._connection.send(self._unsent) :]
         except BlockingIOError:
             pass
-        except OSError:  # the service has ended, but its last messages must still be read: they can stop the node
+        except OSError:  # the daemon has exited, but its last messages must still be read: they can stop the node
             self._unsent = b""
             self._waiting.clear()
         events = selectors.EVENT_READ | (selectors.EVENT_WRITE if self._unsent else 0)

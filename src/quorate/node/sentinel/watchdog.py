@@ -1,15 +1,14 @@
-"""Arm the watchdog after the node's admission, signal it while the node is safe, and disarm it when the node stops.
+"""Arm the watchdog after the node's admission, feed it while the node is safe, and disarm it on shutdown.
 
-The node is safe if its lease is valid, or if all its resources have certainly ended. If the sentinel hangs, or if the
-lease is over and resources do not end, nothing signals the watchdog. The watchdog then resets the machine after its
-timeout (design §4 rule 7, decision 0066).
+The node is safe if its lease is valid, or if all its resources are certainly terminated. If the sentinel hangs, or
+resources survive the lease, nothing feeds the watchdog. It then resets the machine after its timeout (design §4 rule 7,
+decision 0066).
 
-The watchdog is never armed before the node was admitted. The cluster does not admit a node that is reset again and
-again, so the watchdog of such a node is not armed any more.
+The watchdog is never armed before admission. The cluster does not admit a node that is reset repeatedly, so such a
+node's watchdog stays disarmed.
 
-If a sentinel is killed, the watchdog stays armed. The next sentinel finds a note about the watchdog on disk. This
-sentinel ends all resources that were left, and then disarms the watchdog. The sentinel loads this module, so this
-module uses only Python's standard library.
+If a sentinel is killed, the watchdog stays armed. The next sentinel finds a marker file, terminates all leftover
+resources, and then disarms it. The sentinel imports this module, so it uses only the standard library.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ SIGNALS_PER_TIMEOUT: Final = 10
 
 
 class WatchdogFeeder:
-    """Arms, signals and disarms the watchdog of one machine. If no watchdog is configured, the methods do nothing."""
+    """Arms, feeds and disarms one machine's watchdog. Without a configured watchdog, the methods do nothing."""
 
     def __init__(self, path: str, timeout_s: int, note: Path, boot_id: str, now: Callable[[], float]) -> None:
         self.armed_s = 0.0
@@ -41,9 +40,9 @@ class WatchdogFeeder:
         self._signalled_at = 0.0
 
     def take_over(self) -> None:
-        """Disarm the watchdog that a former sentinel left armed. Log if the watchdog may have reset the machine.
+        """Disarm a watchdog that a previous sentinel left armed, or log that it may have reset the machine.
 
-        Call this function only after all resources of a former incarnation have ended.
+        Call this only after all resources of the previous incarnation are terminated.
         """
         try:
             left = json.loads(self._note.read_text())
@@ -63,10 +62,7 @@ class WatchdogFeeder:
         self._note.unlink(missing_ok=True)
 
     def arm(self) -> None:
-        """Arm the watchdog, because this node was admitted. From now on the watchdog needs signals.
-
-        If the device cannot be armed, the reason is logged once.
-        """
+        """Arm the watchdog after this node's admission. A failure is logged once."""
         if self._path is None or self._device is not None or self._refused:
             return
         try:
@@ -85,10 +81,7 @@ class WatchdogFeeder:
         )
 
     def step(self, *, safe: bool) -> None:
-        """Signal the watchdog if that is due and the node is safe.
-
-        The sentinel calls this function in every step of its loop.
-        """
+        """Feed the watchdog if that is due and the node is safe. Called in every step of the sentinel's loop."""
         now = self._now()
         if self._device is None or not safe or now - self._signalled_at < self.armed_s / SIGNALS_PER_TIMEOUT:
             return

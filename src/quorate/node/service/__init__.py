@@ -1,1 +1,1 @@
-"""The code of the service, which reads the database, coordinates the cluster, runs groups and answers the API."""
+"""The daemon: it watches the store, coordinates the cluster, runs groups and serves the API."""

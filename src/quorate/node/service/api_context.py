@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
 ASK_AGAIN_S = 0.3
 STORAGE_LIMIT_S = 5.0
-"""Seconds to wait for an answer of a quorum storage. A storage that needs more time counts as unfit."""
+"""How long to wait for a quorum storage to respond. Slower storage counts as unfit."""
 
 
 class ApiContext:
@@ -100,15 +100,15 @@ class ApiContext:
 
     @property
     def changes(self) -> ReplicaChanges:
-        """The changes of the replica, for code that waits for a change."""
+        """The cache's change notifications, for code that waits for a change."""
         return self.events
 
     def note(self, level: Literal["warning", "info", "trace"], event: str, **fields: object) -> None:
-        """Write a line into the log of this node."""
+        """Write a line to this node's log."""
         {"warning": log.warning, "info": log.info, "trace": log.trace}[level](event, **fields)
 
     async def describe_machine(self) -> MachineDescription:
-        """Return facts about the machine of this node."""
+        """Return a description of this node's machine."""
         return await self._support.describe(node_name(self.view, self.node), self.wall_time_s())
 
     @functools.cached_property
@@ -124,7 +124,7 @@ class ApiContext:
         return self._context.timings
 
     def caller_with_key(self, key: str) -> Caller:
-        """Return the person or node that has the given public key."""
+        """Return the user or node that has this public key."""
         context = self._context
         read = {known: user.record for known, user in self.view.users.items()}
         users = read if self.view.cluster is not None else context.replica.users
@@ -135,7 +135,7 @@ class ApiContext:
         return self._context.report
 
     async def check_storage(self, kind: StorageKind, path: str) -> tuple[Problem, ...]:
-        """Check from this node if a quorum storage can be used, and return all its problems."""
+        """Check from this node whether a quorum storage is usable, and return all its problems."""
         file_paths = self._context.file_paths
         if kind == "witness":
             return await witness_problems(file_paths, path)
@@ -153,8 +153,8 @@ class ApiContext:
         return replace(facts, cluster=cluster, sync_ms=sync_ms, wall_time_s=self.wall_time_s())
 
     async def send_probes(self, plan: ProbePlan) -> SentProbes:
-        """Send packets to machines that want to join, and look up their names."""
-        with contextlib.suppress(ValueError, LookupError, OverflowError, struct.error):  # the plan makes no sense
+        """Send probe packets to machines that want to join, and resolve their names."""
+        with contextlib.suppress(ValueError, LookupError, OverflowError, struct.error):  # the plan is invalid
             sent, names = await asyncio.gather(
                 send_probes(plan, largest_packets()), resolve(target.host_name for target in plan.machines)
             )
@@ -162,7 +162,7 @@ class ApiContext:
         return SentProbes()
 
     async def _sync_times(self, wait_s: float) -> tuple[float, int] | None:
-        """Ask until the member answers. Each request has the short limits that a takeover needs."""
+        """Retry until the member responds. Each request has the short timeouts that a takeover needs."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(wait_s):
                 while endpoint := self._context.own_member_url():
@@ -174,18 +174,15 @@ class ApiContext:
         return None
 
     def votes_waiting(self) -> str:
-        """Return why a change of votes is delayed.
-
-        Only the coordinator knows why a change of votes is delayed. On other nodes the text is empty.
-        """
+        """Return why a change of votes is delayed. Only the coordinator knows; other nodes return ""."""
         return self._votes_waiting() if self.leads() else ""
 
     def entropy(self, count_bytes: int) -> bytes:
-        """Return random bytes that nobody can predict."""
+        """Return cryptographically secure random bytes."""
         return os.urandom(count_bytes)
 
     def processes(self) -> Mapping[str, int]:
-        """Return the process ids of this node, by process name."""
+        """Return the PIDs of this node's processes, by name."""
         return self._context.processes
 
     async def stop_node(self) -> None:

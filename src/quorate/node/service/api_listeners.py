@@ -1,7 +1,7 @@
-"""Start and stop the listeners of the API.
+"""Start and stop the API's listeners.
 
-The code of the API is imported in a thread, after the node's own work has begun and its lease is safe. So the sentinel
-does not take a restarted service for hung, and a node that is up alone keeps its resources.
+The API code is imported in a thread, after the node's own work has started and its lease is safe. So the sentinel does
+not take a restarted daemon for hung, and a node that is up alone keeps its resources.
 """
 
 from __future__ import annotations
@@ -34,10 +34,7 @@ if TYPE_CHECKING:
     from quorate.control.events.stream import EventBus
 
 START_LIMIT_S: Final = 0.5
-"""Seconds that the start of the API waits at most until the node's lease is safe.
-
-A new service needs the processor to renew the lease.
-"""
+"""How long the API's start waits for the node's lease to be safe. A new daemon needs the CPU to renew it."""
 
 
 class ApiListeners:
@@ -50,7 +47,7 @@ class ApiListeners:
         self._server: ApiServer | None = None
         self._forwarder: Forwarder | None = None
         self._console_proxy: ConsoleProxy | None = None
-        """Passes browsers on to the web console. None if this node has no console."""
+        """Proxies browser connections to the web console. None if this node has no console."""
         self._changing_cluster_listeners = asyncio.Lock()
         self.listening = asyncio.Event()
         self._own_addresses = set[str]()
@@ -63,7 +60,7 @@ class ApiListeners:
 
     async def _serve(self) -> None:
         await self.stop()  # an attempt that has failed may have opened some listeners
-        with contextlib.suppress(TimeoutError):  # a node without a database or a lease needs an API, too
+        with contextlib.suppress(TimeoutError):  # a node without a store or a lease needs an API, too
             async with asyncio.timeout(START_LIMIT_S):
                 await self._run_loop.lease_is_safe.wait()
         server_type, tls_paths, bus_type = await in_thread(_load_server)
@@ -71,7 +68,7 @@ class ApiListeners:
         api.event_bus = bus_type(secrets.token_hex(4))
         if context.replica_updated_at:
             with context.supervisor.contained("events"):
-                api.event_bus.observe(context.view, context.wall_time(), None)  # it begins with the present state
+                api.event_bus.observe(context.view, context.wall_time(), None)  # start from the current state
         self._server = server_type()
         addresses = set(context.own_spec().addresses.values())
         tcp = [(address, context.settings.api_port) for address in sorted(addresses)]
@@ -93,7 +90,7 @@ class ApiListeners:
         return warning("console_not_started", where=f"node.{node}", node=node, log=file)
 
     def use_cluster_addresses(self, addresses: tuple[str, ...]) -> None:
-        """Listen at these addresses of the cluster, with the certificate in the files of this node."""
+        """Listen on the cluster's virtual IPs, with the cluster certificate from this node's files."""
         self._cluster_addresses = addresses
         if self._server is not None:
             self._run_loop.supervise("API", self._listen_for_cluster)
@@ -101,7 +98,7 @@ class ApiListeners:
     async def _listen_for_cluster(self) -> None:
         assert self._server is not None
         context, paths = self._context, self._context.file_paths
-        async with self._changing_cluster_listeners:  # two calls at once would open the same address twice
+        async with self._changing_cluster_listeners:  # concurrent calls would open the same address twice
             endpoints = [(address, context.settings.api_port) for address in self._cluster_addresses]
             try:
                 await self._server.listen_for_cluster(endpoints, paths.cluster_certificate, paths.cluster_key)
@@ -110,7 +107,7 @@ class ApiListeners:
             await self._open_console(self._cluster_addresses, "cluster")
 
     async def _open_console(self, addresses: Iterable[str], certificate: str) -> None:
-        """Let browsers reach the web console at these addresses, and show them this certificate."""
+        """Serve the web console on these addresses, with the named certificate."""
         folder, port = self._context.file_paths.pki, self._context.settings.console_port
         if self._console_proxy is None:
             return
@@ -132,7 +129,7 @@ class ApiListeners:
             await self._server.stop()
 
     def changed(self, batch: WatchBatch | None) -> None:
-        """Add changes of the database to the event stream. `batch` is None if the whole database was read again."""
+        """Feed store changes into the event stream. `batch` is None after a full reload of the store."""
         changed = None if batch is None else [change.key for change in batch.changes]
         if self._api.event_bus is not None and (changed is None or changed):
             self._api.event_bus.observe(self._context.view, self._context.wall_time(), changed)
@@ -162,9 +159,9 @@ class ApiListeners:
             self._run_loop.supervise("API", lambda: self._open_console(self._own_addresses, "node"))
 
     async def ask_keys(self, node: NodeSpec) -> KeysAnswer | None:
-        """Ask another node for the shared keys. This also works before the API of this node has started.
+        """Request the shared keys from another node. This works even before this node's API has started.
 
-        Return None if the other node does not answer, or does not know this node.
+        Return None if the other node does not respond, or does not know this node.
         """
         if self._forwarder is None:
             forwarder_type = await in_thread(_load_forwarder)
@@ -183,7 +180,7 @@ def _log_problems(problems: Iterable[Problem]) -> None:
 
 
 def _load_console(context: NodeContext) -> tuple[ConsoleProxy, ConsoleSocket] | None:
-    """Return what the service needs for the web console, or None if this node has no console."""
+    """Return the web console's proxy and socket, or None if this node has no console."""
     from quorate.api.listeners.console_proxy import ConsoleProxy
     from quorate.api.listeners.server import ConsoleSocket
 

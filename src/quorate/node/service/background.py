@@ -1,4 +1,4 @@
-"""Create the background tasks of one node. None of them is essential: each starts again after an error."""
+"""Create the background tasks of one node. None is essential: each restarts after an error."""
 
 from __future__ import annotations
 
@@ -60,11 +60,11 @@ from quorate.runtime.threads import Pool, in_thread
 
 HOUSEKEEPING_THREADS: Final = 16
 ALERT_THREADS: Final = 8
-"""How many of the threads for housekeeping may wait for the receivers of alerts."""
+"""How many of the housekeeping threads may wait for alert receivers."""
 
 
 class BackgroundTasks:
-    """Creates the background tasks of this node, and tells them about changes of the database."""
+    """Creates this node's background tasks, and notifies them of store changes."""
 
     def __init__(
         self,
@@ -149,11 +149,11 @@ class BackgroundTasks:
         )
 
     async def _is_ahead(self) -> bool:
-        """Return True if the database lacks changes that this node has read. Raises StoreError."""
+        """Return True if the store lacks changes that this node has read. Raises StoreError."""
         return await self.read_position.is_ahead() or await self.local_copy.is_ahead()
 
     async def _is_listed(self, member: str) -> bool:
-        """Return True if the database has a member with the given id. Raises StoreError."""
+        """Return True if etcd has a member with this ID. Raises StoreError."""
         try:
             return any(
                 f"{one.id:x}" == member
@@ -163,7 +163,7 @@ class BackgroundTasks:
             raise StoreUnavailable(str(problem)) from problem
 
     def changed(self, batch: WatchBatch | None) -> None:
-        """Tell the tasks about changes of the database. `batch` is None if the whole database was read again."""
+        """Notify the tasks of store changes. `batch` is None after a full reload of the store."""
         changed = None if batch is None else [change.key for change in batch.changes]
         contained = self._context.supervisor.contained
         for task in (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate):
@@ -180,7 +180,7 @@ class BackgroundTasks:
             self._listeners.changed(batch)
 
     def start(self) -> None:
-        """Start all background tasks. They run until the service ends."""
+        """Start all background tasks. They run until the daemon exits."""
         context, housekeeping = self._context, Pool(HOUSEKEEPING_THREADS)
         # A failover or the start of the node can wait for these tasks, so they never wait for a thread.
         urgent: dict[str, Callable[[], Awaitable[None]]] = {
@@ -224,11 +224,11 @@ class BackgroundTasks:
         for name, work in others.items():
             self._run_loop.supervise(name, work, housekeeping)
         self._run_loop.supervise("alerts", self.alerts.run, Pool(ALERT_THREADS, within=housekeeping))
-        # A disk that hangs can take all threads for housekeeping.
+        # A hung disk can occupy all housekeeping threads.
         self._run_loop.supervise("local alerts", self.local_alerts.run, Pool(ALERT_THREADS))
 
     async def _read_problems(self) -> tuple[Problem, ...]:
-        """Return all present problems of the cluster. In a large cluster, that takes a thread a second."""
+        """Return the cluster's current problems. In a large cluster, that keeps a thread busy for a second."""
         await in_thread(importlib.import_module, "quorate.control.queries.status")  # large, so not at the start
         from quorate.control.execution.read_context import run_in_thread
         from quorate.control.queries.status import cluster_status
@@ -236,14 +236,14 @@ class BackgroundTasks:
         return (await run_in_thread(cluster_status, self._api)).problems
 
     async def _take_backup(self) -> BackupArchive:
-        """Make a scheduled backup of the whole database."""
+        """Take a scheduled backup of the whole store."""
         await _load_backup_code()
         from quorate.control.backup.backup import take_backup
 
         return await take_backup(self._api, "cluster", "scheduled")
 
     async def _pack_copy(self, snapshot: Snapshot) -> BackupArchive:
-        """Pack the content of this node's replica into an archive."""
+        """Pack the content of this node's cache into an archive."""
         await _load_backup_code()
         from quorate.control.backup.backup import pack
 
@@ -254,5 +254,5 @@ class BackgroundTasks:
 
 
 async def _load_backup_code() -> None:
-    """Load the code of backups in a thread. This code is large, so the service does not load it at its start."""
+    """Import the backup code in a thread. It is large, so the daemon does not import it at startup."""
     await in_thread(importlib.import_module, "quorate.control.backup.backup")

@@ -1,4 +1,4 @@
-"""Write the decisions of the service, and the log messages of resources, into the service's log."""
+"""Write the daemon's decisions, and the resources' log messages, to the daemon's log."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from quorate.node.log import log
 from quorate.runtime.clock import boot_time_s
 
 REPEATED_S: Final = 1.0
-"""The shortest time between two log lines about the same decision, in seconds."""
+"""The minimum interval between two log lines about the same decision."""
 
 QUIET: Final = frozenset({"renew by reading"})
 """Decisions that are made all the time. They are logged only at the level `debug`."""
 
 
 class DecisionLog:
-    """Writes the decisions of one service into its log."""
+    """Writes the daemon's decisions to its log."""
 
     def __init__(self, view: ClusterView) -> None:
         self._view = view
@@ -71,7 +71,7 @@ class DecisionLog:
         )
 
     def _operation(self, group: str) -> str:
-        """Return the id of the operation that brought the group to its present node."""
+        """Return the ID of the operation that brought the group to its current node."""
         known = self._view.assignments.get(group)
         return known.record.operation if known is not None else ""
 

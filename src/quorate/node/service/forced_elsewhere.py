@@ -1,4 +1,4 @@
-"""Give up this node's cluster database, because quorum was forced on another node (decision 0279)."""
+"""Abandon this node's store, because quorum was forced on another node (decision 0279)."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
 
 def abandon_replaced_database(context: NodeContext) -> bool:
-    """Stop all resources and the member if a node on a newer timeline is heard. Return True if the service must end.
+    """Stop all resources and etcd if a node on a newer timeline is heard. Return True if the daemon must exit.
 
-    The member cannot find that out: if it has the only vote, it never contacts another member.
+    The etcd member cannot detect that itself: with the only vote, it never contacts another member.
     """
     newer = {one.peer.node: one.epoch for one in on_newer_timeline(context.known_epoch, context.heard())}
     if not newer:

@@ -1,8 +1,8 @@
-"""Adapt the intervals of this node's heartbeats to the present configuration (behaviours 02 §4.1).
+"""Adapt this node's heartbeat intervals to the current configuration (behaviours 02 §4.1).
 
-`core.authority.heartbeat_intervals` computes the intervals, and `node.sentinel.loop` changes them safely. The length of
-a lease follows in its own steps (`core.authority.lease_change`). Code that waits for any node uses
-the slowest heartbeat interval.
+`core.authority.heartbeat_intervals` computes the intervals, and `node.sentinel.loop` changes them safely. The lease
+duration follows in its own steps (`core.authority.lease_change`). Code that waits for any node uses the slowest
+interval.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ class HeartbeatIntervals:
         self._use()
 
     def check(self) -> None:
-        """Compute the heartbeat intervals from the present records. Send changed intervals to the sentinel."""
+        """Recompute the heartbeat intervals from the cache, and send them to the sentinel if they have changed."""
         pace = self._use()
         if pace != self._last_sent:
             self._last_sent = pace
@@ -41,6 +41,6 @@ class HeartbeatIntervals:
             {
                 node: (round(pace.heartbeat_s * 1000, 3), round(pace.suspicion_s * 1000, 3))
                 for node, pace in sorted(paces.by_node.items())
-                if pace != paces.base  # otherwise, each join would change the timings, and end all rests twice
+                if pace != paces.base  # otherwise each join would change the timings and wake all peers twice
             },
         )

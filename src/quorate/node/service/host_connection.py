@@ -1,4 +1,4 @@
-"""Connect the service to a resource host, translate commands for the host, and translate its reports into states."""
+"""The daemon's connection to a resource host: it translates commands for the host, and reports into states."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from quorate.model.versions import RELEASE
 from quorate.wire import host_channel as channel
 
 CONTROL_LIMIT_S: Final = 8.0
-"""Less than the time for which a node waits that has forwarded the request."""
+"""The timeout of a control operation. It is shorter than that of a node that has forwarded the request."""
 RETRY_S = 0.02
 
 _REASONS = {
@@ -34,15 +34,13 @@ _REASONS = {
 StateReported = Callable[[str, ResourceState, str, ResourceFlags], None]
 ContactLost = Callable[[str], None]
 InventoryReceived = Callable[[str, frozenset[str]], None]
-"""A function that gets the name of a host and the resources that the host has.
+"""A callback that gets a host's name and the resources that it has.
 
-The function is called after the state of each of these resources was reported. All other resources of this host have
-ended.
-"""
+It is called after the state of each of these resources was reported. All other resources of this host are stopped."""
 
 
 class RelatedNames(LocalValue):
-    """The names of a resource's group, cluster and node, and by id the names of the resources on which it depends."""
+    """The names of a resource's group, cluster and node, and those of its dependencies by ID."""
 
     group: str = ""
     depends_on: Mapping[str, str] = {}
@@ -58,11 +56,11 @@ NO_RELATED_NAMES: Final = RelatedNames()
 FindRelatedNames = Callable[[ResourceSpec], RelatedNames]
 Logged = Callable[[str, str, str], None]
 ProgramRequested = Callable[[str, channel.RequestToCluster, Callable[[channel.RequestAnswer], None]], None]
-"""A function that gets the name of a host, the request of a program, and a function that sends the answer."""
+"""A callback that gets a host's name, a program's request, and a function that sends the response."""
 
 
 class HostConnection:
-    """Connects the service to one resource host, as long as `run` runs."""
+    """The daemon's connection to one resource host, maintained by `run`."""
 
     def __init__(
         self,
@@ -82,14 +80,14 @@ class HostConnection:
         self.present: frozenset[str] = frozenset()
         """The resources that run in this host, as far as the host has reported."""
         self.has_reported = False
-        """True if the host has reported all its resources over the present connection."""
+        """True if the host has reported all its resources on the current connection."""
         self.former: frozenset[str] = frozenset()
         self.former_open: frozenset[str] = frozenset()
-        """The former `present` and `open_resources`, while a report of all resources is processed; otherwise empty."""
+        """The previous `present` and `open_resources` while an inventory is processed; otherwise empty."""
         self._path = folder / f"{name}.sock"
         self._release = RELEASE
         self._open_resources: set[str] = set()
-        """The resources that are open in the host, online or not. The host is told if such a resource changes."""
+        """The resources that are open in the host, online or not. The host is notified of their changes."""
         self._find_related_names = related_names
         self._node_name = node_name
         self._seen = seen
@@ -106,13 +104,12 @@ class HostConnection:
         self._maintained: set[str] = set()
         """The resources that are in maintenance, as this host reports."""
         self._awaiting_online: dict[str, tuple[ResourceState, str] | None] = {}
-        """The resources that were told to come online and have not answered yet.
+        """The resources that were sent `Online` and have not responded yet.
 
-        If the host refused to open the resource before, the value says why. Otherwise the value is None.
-        """
+        The value is the reason if the host has refused to open the resource, otherwise None."""
 
     async def run(self) -> None:
-        """Connect to the host and read its reports. If the connection is lost, connect again. Never returns."""
+        """Connect to the host and read its reports, reconnecting as needed. Never returns."""
         while True:
             try:
                 reader, self._writer = await asyncio.open_unix_connection(self._path)
@@ -146,7 +143,7 @@ class HostConnection:
             case channel.State(resource_id=resource, state=state) if (
                 resource in self._awaiting_online and state.value in STOPPED_STATES
             ):
-                pass  # the host sent this state before it read our Online, so it is no answer to Online
+                pass  # the host sent this before it read our Online, so it is not the response
             case channel.State(resource_id=resource, state=state, detail=detail):
                 self._awaiting_online.pop(resource, None)
                 self._note_maintenance(report)
@@ -186,7 +183,7 @@ class HostConnection:
         if command == "open":
             self._opened.pop(resource, None)
             if resource not in self._awaiting_online and resource in self.present:
-                return  # the resource runs on unchanged; the refused Open only contained a change
+                return  # the resource keeps running unchanged; the refused Open was only an update
             self._open_resources.discard(resource)
             if resource not in self._awaiting_online:
                 self._seen(resource, *outcome, NO_FLAGS)
@@ -198,10 +195,7 @@ class HostConnection:
             self._seen(resource, *outcome, NO_FLAGS)
 
     def send(self, command: Command) -> None:
-        """Send a command to the host. Without a connection, the command is lost.
-
-        The host's next report of all resources shows if a command was lost.
-        """
+        """Send a command to the host. Without a connection it is lost, which the host's next inventory reveals."""
         match command:
             case BringOnline(spec=spec, token=token, promotion=promotion):
                 self._open(spec)
@@ -224,13 +218,13 @@ class HostConnection:
         return frozenset(self._open_resources)
 
     def close(self, resource: str, *, deleted: bool) -> None:
-        """Close the resource in the host. If `deleted` is True, the host tells the resource type about the deletion."""
+        """Close the resource in the host. With `deleted`, the host notifies the resource type of the deletion."""
         self._open_resources.discard(resource)
         self._opened.pop(resource, None)
         self._write(channel.Close(resource, deleted))
 
     def delete_unopened(self, spec: ResourceSpec) -> None:
-        """Tell the type of a deleted resource about the deletion, although the resource was not open here."""
+        """Notify the type of a deleted resource that was not open here."""
         self._open(spec)
         self.close(spec.id, deleted=True)
 
@@ -241,24 +235,24 @@ class HostConnection:
         return channel.Promotion(given.generation, members, given.setting.copies, given.reached)
 
     def open(self, spec: ResourceSpec) -> None:
-        """Tell the host to prepare a replicated resource, so that it reports what its replica has."""
+        """Open a replicated resource in the host, so that it reports its replica's state."""
         self._open(spec)
 
     def tell(self, step: channel.ReplicaStep) -> None:
-        """Tell the host what the replica of an open resource must do now."""
+        """Send the next step for an open resource's replica."""
         self._write(step)
 
     def announce(self, resource: str) -> None:
-        """Tell the host to announce the address of an IP Address resource to the neighbours again."""
+        """Have the host announce an IP Address resource's address to its neighbors again."""
         self._write(channel.Control(0, resource, "announce"))
 
     def prepare(self, spec: ResourceSpec) -> None:
-        """Tell the host that the resource may soon come online on this node."""
+        """Notify the host that the resource may soon come online on this node."""
         self._open(spec)
         self._write(channel.Prepare(spec.id))
 
     async def search(self, resource: str, spec: ResourceSpec | None, *, may_stop: bool) -> str | None:
-        """Return what the agent of a resource finds on this node, or "". Return None if it cannot be asked now."""
+        """Return what a resource's agent finds on this node, or "". Return None if it cannot be queried now."""
         if not self.has_reported:
             return None
         request = next(self._request_ids)
@@ -274,7 +268,7 @@ class HostConnection:
         return answer.body if isinstance(answer.body, str) else None
 
     async def control(self, resource: str, verb: str, body: channel.Json) -> channel.ControlAnswer:
-        """Return the answer of a resource to an operation that only its type has."""
+        """Run a type-specific operation on a resource, and return its response."""
         request = next(self._request_ids)
         self._searches[request] = asyncio.get_running_loop().create_future()
         self._write(channel.Control(request, resource, verb, body))

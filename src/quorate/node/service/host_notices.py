@@ -1,8 +1,8 @@
-"""Tell resource hosts about changed and deleted resources, so that types can react (behaviours 04 §8.2, decision 0112).
+"""Notify resource hosts of changed and deleted resources, so types can react (behaviours 04 §8.2, decision 0112).
 
-A host compares each specification that it receives with the former one (`resource_host.lifecycle.instance`). So after a
-change, each host gets the specifications of all its open resources that may be affected. The database has no
-specification of a deleted resource any more, so this module remembers the last known specifications.
+A host compares each spec that it receives with the previous one (`resource_host.lifecycle.instance`). So after a
+change, each host gets the specs of all its open resources that may be affected. The store no longer has a deleted
+resource's spec, so this module remembers the last known specs.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from quorate.node.service.host_connection import HostConnection, RelatedNames
 
 
 class HostNotices:
-    """Tells the resource hosts of this node about changed and deleted resources."""
+    """Notifies this node's resource hosts of changed and deleted resources."""
 
     def __init__(
         self,
@@ -63,9 +63,9 @@ class HostNotices:
         return node_name(self._decisions.view, node)
 
     def changed(self, touched: Iterable[str] | None) -> None:
-        """Tell the hosts which resources have changed in the replica.
+        """Notify the hosts of the resources that have changed in the cache.
 
-        `touched` contains the changed keys. It is None if the whole database was read again.
+        `touched` are the changed keys, or None after a full reload of the store.
         """
         affected = [one for one in self._affected_resources(touched) if not copy_node(one)]
         for resource in [*affected, *(copy_id(one, self._decisions.node) for one in affected)]:
@@ -74,19 +74,19 @@ class HostNotices:
                 self._known[resource] = known.record
                 self._send_specification(known.record)
             elif stored_id(resource) in self._decisions.view.resources:
-                continue  # only the copy has ended, and may begin again
+                continue  # only the instance is gone, and may start again
             elif (former := self._known.pop(resource, None)) is not None:
                 self._deleted(former)
 
     def send_missed_changes(self, connection: HostConnection) -> None:
-        """Tell a host about changes that it has missed, after the host has reported its open resources."""
+        """Send a host the changes that it has missed, after it has reported its open resources."""
         for resource in connection.open_resources:
             known = self._decisions.view.resources.get(resource)
             if known is not None:
                 connection.send(Respecify(self._decisions.spec_for_host(known.record)))
             elif (
                 resource not in connection.present and stored_id(resource) not in self._decisions.view.resources
-            ):  # `HostConnections` ends deleted resources that still run
+            ):  # `HostConnections` terminates deleted resources that still run
                 connection.close(resource, deleted=True)
 
     def _affected_resources(self, touched: Iterable[str] | None) -> Iterator[str]:
@@ -114,9 +114,9 @@ class HostNotices:
                 connection.send(Respecify(self._decisions.spec_for_host(spec)))
 
     def _deleted(self, spec: ResourceSpec) -> None:
-        """Tell the resource type that a resource was deleted, if this node ran the resource's group.
+        """Notify the resource type of a deletion, if this node ran the resource's group.
 
-        If `delete_requires_all_nodes` is set, every node tells the resource type about the deletion.
+        With `delete_requires_all_nodes`, every node notifies it.
         """
         is_notified = spec.delete_requires_all_nodes or spec.group in self._decisions.runs
         connections = [connection for connection in self._connections() if spec.id in connection.open_resources]

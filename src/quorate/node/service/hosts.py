@@ -1,14 +1,14 @@
 """Manage the connections to all resource hosts of one node.
 
-There is one shared host, and one more host for each resource with `separate_monitor`.
+There is one shared host, and a dedicated host for each resource with `separate_monitor`.
 
-The sentinel keeps the resource hosts running. Before the sentinel restarts a host, it ends everything that the former
-host had started. The service requests a resource's own host when the resource's group runs on this node or moves to it.
-A new service finds the hosts that a former service requested in the sentinel's list of processes.
+The sentinel keeps the hosts running. Before it restarts one, it terminates everything that the previous host had
+started. The daemon requests a dedicated host when the resource's group runs on this node or moves to it. A new daemon
+finds the previously requested hosts in the sentinel's process list.
 
-Hosts report states by resource, and the database shows the group of each resource. So the service connects to hosts
-only after it has read the database. Otherwise a restarted service would not know to which groups the states belong. It
-could report a running group as stopped, and another node could start this group, too.
+Hosts report states by resource, and only the store says to which group a resource belongs. So the daemon connects to
+hosts only after it has read the store. Otherwise a restarted daemon could report a running group as stopped, and
+another node could start it too.
 """
 
 from __future__ import annotations
@@ -48,11 +48,11 @@ from quorate.wire.host_names import FORMER_PREFIX, OWN_PREFIX
 from quorate.wire.program_requests import ProgramAnswer
 
 CHILD_PREFIX = "host-"
-"""The beginning of a host's name in the sentinel's list of processes."""
+"""The prefix of a host's name in the sentinel's process list."""
 
 
 class HostConnections:
-    """Manages the connections to the resource hosts. `changed` is called when the service must decide again."""
+    """Manages the connections to the resource hosts. `changed` is called when the daemon must decide again."""
 
     def __init__(
         self,
@@ -75,23 +75,24 @@ class HostConnections:
         self._children: frozenset[str] = frozenset()
         self._group: asyncio.TaskGroup | None = None
         self.save_last_changes: Callable[[ResourceSpec], Awaitable[None]] | None = None
-        """The function that saves the checkpoints of a resource that has ended, before its end is reported."""
+        """The hook that saves a stopped resource's checkpoints before its stop is reported."""
         self.answer_program: Callable[[str, RequestToCluster], Awaitable[ProgramAnswer | None]] | None = None
-        """The function that answers the request of a program. It gets the name of the program's resource host."""
+        """The handler of programs' requests. It gets the name of the program's resource host."""
         self.locks = ProgramLocks()
         self._delayed_reports: dict[str, object] = {}
         """For each resource whose report is delayed: an object that identifies the newest report."""
         self._waiting_inventories: dict[str, frozenset[str]] = {}
-        """For each host: its list of resources, which waits for the hosts of a former release."""
+        """Each host's inventory that is deferred until the hosts of a previous release have reported."""
         self._waiting_replicas: set[str] = set()
-        """The resources whose replicas must get their orders again, when all hosts of a former release are known."""
+        """The resources whose replicas must get their orders again once all hosts of a previous release have
+        reported."""
         self._undecided: set[str] = set()
-        """The resources whose last report the service has not yet considered in a decision."""
+        """The resources whose last report the daemon has not yet considered in a decision."""
         self.notices = HostNotices(loop, self._connections.values, self.connection)
         loop.update_shared_host(ready=False)
 
     def start(self, tasks: asyncio.TaskGroup) -> None:
-        """Connect to the running hosts, after the database has been read. Further calls do nothing."""
+        """Connect to the running hosts, after the store has been read. Further calls do nothing."""
         if self._group is None:
             self._group = tasks
             self.connection(SHARED)  # the sentinel has already started the shared host
@@ -103,10 +104,7 @@ class HostConnections:
             task.cancel()
 
     def connection(self, name: str) -> HostConnection:
-        """Return the connection to a host, and create the connection if there is none.
-
-        If a resource's own host does not run yet, the sentinel starts this host.
-        """
+        """Get or create the connection to a host. The sentinel starts a dedicated host that is not running yet."""
         connection = self._connections.get(name)
         if connection is None:
             connection = HostConnection(
@@ -131,10 +129,10 @@ class HostConnections:
 
     def _spawn(self, work: Coroutine[object, object, None], name: str) -> asyncio.Task[None]:
         assert self._group is not None, "nothing is decided about resources before the database was read"
-        return self._group.create_task(work, name=name, context=Context())  # not in the pool of the task that asks
+        return self._group.create_task(work, name=name, context=Context())  # not in the calling task's pool
 
     def running(self, children: dict[str, int]) -> None:
-        """Connect to the hosts that a former service requested. `children` are the processes that the sentinel runs."""
+        """Connect to the hosts that a previous daemon requested. `children` are the sentinel's processes."""
         names = {child.removeprefix(CHILD_PREFIX) for child in children if child.startswith(CHILD_PREFIX)}
         self._children = frozenset(name for name in names if name.startswith(OWN_PREFIX))
         if self._group is not None:
@@ -160,14 +158,14 @@ class HostConnections:
                     if known is not None and resource in connection.present:
                         connection.send(
                             Respecify(self._decisions.spec_for_host(known.record))
-                        )  # the host must know the present action for a failed stop
+                        )  # the host must know the current action for a failed stop
                     connection.send(command)
 
     def _host_for(self, spec: ResourceSpec) -> HostConnection:
         """Return the host in which a resource starts.
 
-        A replica stays in the host that has it open, until that host ends. Its standby runs there although its state
-        is offline, and two instances would work on the same data.
+        A replica stays in the host that has it open until that host exits. Its standby runs there although its state is
+        offline, and two instances would work on the same data.
         """
         specified = self.connection(host_of(spec))
         if not spec.is_replicated:
@@ -176,7 +174,7 @@ class HostConnections:
         return max(holders, key=lambda one: spec.id in one.present, default=specified)
 
     def announce_addresses(self) -> None:
-        """Let the hosts announce all service addresses of this node to the neighbours again."""
+        """Have the hosts announce all of this node's virtual IPs to the neighbors again."""
         known = self._decisions.view.resources
         for connection in self._connections.values():
             for resource in connection.present & known.keys():
@@ -184,7 +182,7 @@ class HostConnections:
                     connection.announce(resource)
 
     def tell_replica(self, wanted: ReplicaOrder) -> None:
-        """Tell the host of a replicated resource what its replica must do now."""
+        """Send the next step for its replica to the host of a replicated resource."""
         spec, view = wanted.spec, self._decisions.view
         connection = self._host_for(spec)
         if self._former_hosts_missing():  # the primary may run there
@@ -229,7 +227,7 @@ class HostConnections:
         return Adoption(number, record.adoption.folder if record.adoption else "", record.given_up, record.generation)
 
     async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
-        """Return the answer of a resource to an operation that only its type has."""
+        """Run a type-specific operation on a resource, and return its response."""
         return await self._connections_with(resource)[0].control(resource, verb, body)
 
     def _replica_reported(self, report: ReplicaReport) -> None:
@@ -261,13 +259,13 @@ class HostConnections:
             self._changed()
 
     def prepare(self, specs: tuple[ResourceSpec, ...]) -> None:
-        """Tell the hosts that the given resources may soon come online on this node."""
+        """Notify the hosts that these resources may soon come online on this node."""
         for spec in specs:
             if not self._former_hosts_missing():
                 self._host_for(spec).prepare(spec)
 
     async def search(self, resource: str, *, may_stop: bool) -> str | None:
-        """Return what the agent of a resource finds on this node, or "". Return None if it cannot be asked now."""
+        """Return what a resource's agent finds on this node, or "". Return None if it cannot be queried now."""
         if self._group is None or not self.all_reported():
             return None
         if any(resource in connection.present for connection in self._connections.values()):
@@ -277,7 +275,7 @@ class HostConnections:
         return await self.connection(host_of(spec) if spec else SHARED).search(resource, spec, may_stop=may_stop)
 
     def end_unused_hosts(self) -> None:
-        """End each host whose only resource was deleted, or does not need its own host any more."""
+        """Stop each dedicated host whose resource was deleted or no longer needs it."""
         if len(self._connections) == 1:
             return
         wanted = {host_of(known.record) for known in self._decisions.view.resources.values()} | {SHARED}
@@ -293,17 +291,14 @@ class HostConnections:
             self._send_to_sentinel(channel.EndProcess(f"{CHILD_PREFIX}{name}"))
 
     def _forget_replicas(self, connection: HostConnection) -> None:
-        """Let no replica of a host become primary before it was opened again, perhaps in another host."""
+        """Keep a host's replicas from becoming primary until they are reopened, perhaps in another host."""
         self._decisions.host_connected(connection.open_resources)
         self._waiting_replicas |= connection.open_resources
 
-    # ---------------------------------------------------------------- what hosts say
+    # ---------------------------------------------------------------- reports from hosts
 
     def _connections_with(self, resource: str) -> list[HostConnection]:
-        """Return the connections to the hosts that have the resource now.
-
-        The resource's specification is not enough, because it may already name another host.
-        """
+        """Return the connections to the hosts that have the resource now. Its spec may already name another host."""
         connections = [connection for connection in self._connections.values() if resource in connection.present]
         if connections:
             return connections
@@ -352,16 +347,16 @@ class HostConnections:
         group = known.record.group if known else self._group_of(resource)
         if group:
             if resource in self._undecided:
-                self._decide()  # otherwise, the new report would hide the former one
+                self._decide()  # otherwise the new report would hide the previous one
             self._decisions.host_state(group, resource, state, detail, flags)
             self._decide_soon(resource)
         if state in STOPPED_STATES:
             self.end_unused_hosts()
 
     def _decide_soon(self, resource: str) -> None:
-        """Decide when all reports that have arrived are recorded.
+        """Schedule one decision for all reports that have arrived.
 
-        If hundreds of resources come online together, one decision for each report would take seconds.
+        If hundreds of resources come online together, one decision per report would take seconds.
         """
         if not self._undecided:
             asyncio.get_running_loop().call_soon(self._decide)
@@ -376,12 +371,12 @@ class HostConnections:
         return next((group for group, run in self._decisions.runs.items() if resource in run.resources), "")
 
     def _resources_of(self, host: str) -> frozenset[str]:
-        """Return the resources of a host: those with a specification for this host, and those that the host has."""
+        """Return a host's resources: those whose spec names this host, and those that the host has."""
         view = self._decisions.view.resources
         specified = {resource for resource, known in view.items() if host_of(known.record) == host}
-        # The copy of a node that was declared down has left the view, but the service may still believe that it runs.
+        # The instance of a node that was declared down has left the cache, but the daemon may still think that it runs.
         specified |= {copy_id(stored_id(resource), self._decisions.node) for resource in specified}
-        connection = self._connections.get(host)  # there is no connection if the host was just ended
+        connection = self._connections.get(host)  # there is no connection if the host was just stopped
         if connection is not None:
             had = connection.open_resources | connection.former_open
             specified |= {one for one in had if one in view and view[one].record.is_replicated}
@@ -400,11 +395,11 @@ class HostConnections:
         self._decisions.contact_lost(self._resources_of(host))
 
     def _inventory_received(self, host: str, present: frozenset[str]) -> None:
-        """Process the list of all resources that a host has. Resources that are not in the list have ended.
+        """Process a host's inventory. Resources that are not in it have stopped.
 
-        Their end is certain, because the sentinel restarts a host only after everything that the former host had
-        started has ended. A resource can still run in a host of a former release. So the other lists wait until all
-        these hosts have reported.
+        That is certain, because the sentinel restarts a host only after everything that its predecessor started is
+        gone. But a resource can still run in a host of a previous release, so the other inventories wait until all
+        those hosts have reported.
         """
         if not host.startswith(FORMER_PREFIX) and self._former_hosts_missing():
             self._waiting_inventories[host] = present
@@ -425,7 +420,7 @@ class HostConnections:
         self._decisions.host_lost(self._resources_of(host) - present - elsewhere)
         for resource in present:
             if resource not in self._decisions.view.resources and not self._group_of(resource):
-                # The resource was deleted while no service ran that could end it.
+                # The resource was deleted while no daemon was running to stop it.
                 self._connections[host].close(
                     resource, deleted=stored_id(resource) not in self._decisions.view.resources
                 )
@@ -448,6 +443,6 @@ class HostConnections:
                 self._inventory_received(host, present)
 
     def _former_hosts_missing(self) -> bool:
-        """Return True if a host of a former release has not reported its resources yet."""
+        """Return True if a host of a previous release has not reported its resources yet."""
         former = (name for name in self._children if name.startswith(FORMER_PREFIX))
         return any(name not in self._connections or not self._connections[name].has_reported for name in former)

@@ -1,9 +1,9 @@
-"""Wait after a start until the node's network interfaces are up, before the node forms a cluster (decision 0067).
+"""Wait after startup until the node's network links are up, before it forms a cluster (decision 0067).
 
-Switches and bonds may bring a link up many seconds after the machine has started. A node that hears no other node
-because its links are down must not conclude that it is alone. The wait for links takes at most `link_wait_s`. The wait
-does not delay a node that joins an active cluster, because a node must be heard to be admitted. After the wait,
-`core.authority.cluster_formation` listens for other nodes for the suspicion time, over links that work.
+Switches and bonds may bring a link up many seconds after boot. A node that hears nobody because its links are down must
+not conclude that it is alone. The wait lasts at most `link_wait_s`. It does not delay joining an active cluster,
+because a node must be heard to be admitted. After the wait, `core.authority.cluster_formation` listens on the working
+links for the suspicion time.
 """
 
 from __future__ import annotations
@@ -94,9 +94,9 @@ def missing(addresses: Mapping[str, str], usable_addresses: frozenset[str]) -> t
 def lost_addresses(
     addresses: Mapping[str, str], quiet: Iterable[str], usable_addresses: frozenset[str] | None
 ) -> tuple[str, ...]:
-    """Return the addresses by which the other nodes know this machine, if none of them is on a link that is up.
+    """Return the addresses by which the other nodes know this machine, if none is on a link that is up.
 
-    The other nodes send no heartbeats over `quiet` networks, so an address on such a network does not help.
+    Addresses on `quiet` networks do not count, because those carry no heartbeats.
     """
     known_by = {network: address for network, address in addresses.items() if network not in set(quiet)}
     if usable_addresses is None or len(missing(known_by, usable_addresses)) < len(known_by):
@@ -108,5 +108,5 @@ def _usable(text: str, usable_addresses: frozenset[str]) -> bool:
     try:
         address = ipaddress.ip_address(text)
     except ValueError:
-        return True  # do not wait for a text that is not an IP address
+        return True  # do not wait for something that is not an IP address
     return address.is_loopback or str(address) in usable_addresses

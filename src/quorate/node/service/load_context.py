@@ -1,4 +1,4 @@
-"""Read the files of this node, and create the context that all parts of its service get."""
+"""Read this node's files, and create the context that all components of its daemon share."""
 
 from __future__ import annotations
 
@@ -24,17 +24,16 @@ from quorate.runtime.clock import boot_time_s
 from quorate.telemetry import Measurements
 
 PREVENT_QUORUM = "QUORATE_PREVENT_QUORUM"
-"""The environment variable of a node that must join an active cluster and never form one, if its value means "yes".
+"""The environment variable that makes a node join an active cluster and never form one.
 
-`quorate node run --prevent-quorum` sets this variable to 1.
-"""
+`quorate node run --prevent-quorum` sets it to 1."""
 
 CAN_RESTART = "QUORATE_CAN_RESTART"
 """The environment variable that `quorate node run --can-restart` sets to 1."""
 
 
 def load_context(file_paths: FilePaths) -> NodeContext:
-    """Return the context of this node. Raises Refused if the settings or files of the node are wrong."""
+    """Return this node's context. Raises Refused if its settings or files are invalid."""
     settings = load(file_paths.settings)
     log.set_level(settings.log_level)  # the level of the cluster is not known yet
     identity = load_identity(file_paths)

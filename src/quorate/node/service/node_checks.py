@@ -1,7 +1,6 @@
-"""Ask a resource type if this node has what a new resource needs (decision 0184).
+"""Run a resource type's preflight check of whether this node has what a new resource needs (decision 0184).
 
-The code of the type runs in a process of its own, because it can be code of others, and can wait for a disk or a server
-that does not answer.
+The type's code runs in a separate process, because it can be third-party code, and can block on a disk or a server.
 """
 
 from __future__ import annotations
@@ -16,19 +15,19 @@ from quorate.runtime.own_programs import python_module
 from quorate.runtime.process_setup import quorate_environment
 
 LIMIT_S: Final = 2.0
-"""Seconds until a process that does not answer is killed. Nobody waits longer for its answer."""
+"""Seconds after which an unresponsive check process is killed."""
 MOST_PROCESSES: Final = 4
 
 
 class NodeChecks:
-    """Answers questions about this node, a few at a time."""
+    """Runs preflight checks on this node, with limited concurrency."""
 
     def __init__(self, limit_s: float = LIMIT_S) -> None:
         self._limit_s = limit_s
         self._slots = asyncio.Semaphore(MOST_PROCESSES)
 
     async def answer(self, question: NodeQuestion) -> NodeAnswer | None:
-        """Return the answer of the resource type, or None if it does not answer in time."""
+        """Run the resource type's check and return its response, or None on a timeout."""
         words = python_module("quorate.resource_host.node_check")
         limit_s = PATIENT_LIMIT_S if question.is_patient else self._limit_s
         program = ChildProgram(

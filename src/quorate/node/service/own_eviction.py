@@ -1,12 +1,12 @@
-"""Let this node leave the cluster when it is evicted, and end it when it is not listed any more (behaviours 02 §5.3).
+"""Make this node leave the cluster when it is evicted, and exit once it is unlisted (behaviours 02 §5.3).
 
-An evicted node that is up first leaves the cluster as in a clean stop. Its member of the database runs on until the
-vote is removed, because with two voters, every change of votes needs both members. When the database does not list the
-evicted node any more, all its processes end, and the sentinel renames its state folder. If the machine was down during
-the eviction, the same happens at its next start.
+An evicted node that is up first leaves as in a clean stop. Its etcd member keeps running until the vote is removed,
+because with two voters every change of votes needs both. Once the store no longer lists the node, all its processes
+exit and the sentinel archives its state directory. A machine that was down during the eviction does the same at its
+next start.
 
-The coordinator removes the records of an evicted node from the database (`node.tasks.evictions`). After every change of
-the database, this module checks if the node is still listed.
+The coordinator removes an evicted node's records (`node.tasks.evictions`). After every store change, this module checks
+whether the node is still listed.
 """
 
 from __future__ import annotations
@@ -22,14 +22,13 @@ from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.shutdown import Shutdown, destroyed_suffix
 
 WAIT_S: Final = 30.0
-"""Seconds that an evicted node waits after it has left, until the database does not list it any more.
+"""How long an evicted node waits, after it has left, for the store to unlist it.
 
-After that time, the cluster removes the node without its help, if the cluster can go on without the node's vote.
-"""
+After that the cluster removes the node without its help, if it can continue without the node's vote."""
 
 
 class OwnEviction:
-    """Does what this node itself must do when it is evicted."""
+    """Handles the eviction of this node."""
 
     def __init__(self, context: NodeContext, run_loop: RunLoop, shutdown: Shutdown) -> None:
         self._context = context
@@ -39,10 +38,7 @@ class OwnEviction:
 
     @property
     def unlisted(self) -> bool:
-        """True if the database was read and does not list this node.
-
-        A node whose record is damaged counts as listed.
-        """
+        """True if the store has been read and does not list this node. A corrupt record counts as listed."""
         return not self._context.view.authority.is_listed(self._context.node)
 
     def check(self) -> None:
@@ -61,7 +57,7 @@ class OwnEviction:
             self._run_loop.spawn(self._shutdown.run(after=self.wait_unlisted))
 
     async def wait_unlisted(self) -> None:
-        """Wait until the cluster does not list this node any more. Its database member runs on meanwhile."""
+        """Wait until the cluster no longer lists this node. Its etcd member keeps running meanwhile."""
         try:
             async with asyncio.timeout(WAIT_S):
                 while not self.unlisted:
@@ -89,7 +85,7 @@ class OwnEviction:
             )
 
     def evicted(self, record: EvictedNode) -> None:
-        """End this node and rename its state folder, because the cluster reports that this node was evicted."""
+        """Stop this node and archive its state directory, because the cluster reports that it was evicted."""
         if self._has_reported:
             return
         self._has_reported = True

@@ -1,6 +1,6 @@
-"""Tell OCF agents about nodes and resources, in the form in which Pacemaker's program `crm_mon` tells them.
+"""Describe nodes and resources to OCF agents in the XML format of Pacemaker's `crm_mon`.
 
-Agents search this text line by line, so each element is one line, and its attributes have the order of Pacemaker.
+Agents search this text line by line, so each element is one line, with its attributes in Pacemaker's order.
 """
 
 from __future__ import annotations
@@ -20,19 +20,18 @@ ROLES: Final = {"online": "Started", "stopping": "Started"}
 
 
 class Copy(LocalValue):
-    """One copy of the service of a resource."""
+    """One instance of a resource, as Pacemaker shows it."""
 
     node: int
-    """The node on which the copy runs, or 0 if it does not run."""
+    """The node on which the instance runs, or 0 if it is stopped."""
     role: str
     failed: bool = False
 
 
 def pacemaker_status(view: ClusterView, group: str, primaries: Collection[str]) -> bytes:
-    """Return the nodes of the cluster and the resources of a group as XML.
+    """Return the cluster's nodes and a group's resources as XML.
 
-    `primaries` contains the resources that are primary while they are online. A replicated resource has one entry for
-    each of its copies.
+    `primaries` are the resources that are promoted while online. A replicated resource has one entry per replica.
     """
     up = view.authority.up()
     nodes = [
@@ -50,12 +49,12 @@ def pacemaker_status(view: ClusterView, group: str, primaries: Collection[str]) 
 
 
 def _own_copy(view: ClusterView, spec: ResourceSpec, active_role: str) -> Copy:
-    """Return the copy on the owner of the group."""
+    """Return the instance on the group's owner."""
     assignment = view.assignments.get(spec.group)
     owner = assignment.record.owner if assignment is not None else 0
     fact = view.facts.get((owner, spec.group))
     if spec.is_replicated and (assignment is None or fact is None or fact.record.number != assignment.record.number):
-        return Copy(0, "Stopped")  # a former primary may have written the report
+        return Copy(0, "Stopped")  # a previous primary may have written the status
     known = fact.record.resources.get(spec.id) if fact is not None else None
     state = known.state if known is not None else "offline"
     active = ROLES.get(state, "Stopped") == "Started"
@@ -63,7 +62,7 @@ def _own_copy(view: ClusterView, spec: ResourceSpec, active_role: str) -> Copy:
 
 
 def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[Copy]:
-    """Yield the replicas that have all data and follow the present primary."""
+    """Yield the replicas that are in sync and follow the current primary."""
     assignment, up = view.assignments.get(spec.group), view.authority.up()
     if assignment is None or assignment.record.phase != "run":
         return

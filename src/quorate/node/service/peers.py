@@ -1,4 +1,4 @@
-"""Tell the sentinel the addresses of the other nodes, and tell the client of the database which members to ask."""
+"""Send the other nodes' addresses to the sentinel, and the members' endpoints to the etcd client."""
 
 from __future__ import annotations
 
@@ -13,28 +13,24 @@ from quorate.node.context import NodeContext
 from quorate.wire import sentinel_channel as channel
 
 SEARCH_AFTER_S: Final = 3.0
-"""If the known voters have not answered for so long, the votes may have moved to other nodes."""
+"""If the known voters have not responded for this long, the votes may have moved to other nodes."""
 
 
 class PeerEndpoints:
-    """Tells the sentinel and the client of the database how to reach the other nodes."""
+    """Keeps the sentinel's peer addresses and the etcd client's endpoints up to date."""
 
     def __init__(self, context: NodeContext, trusts_own_member: Callable[[], bool]) -> None:
-        """Prepare the endpoints of the database.
-
-        `trusts_own_member` returns True if the data of this node's database member need no comparison with other
-        members.
-        """
+        """`trusts_own_member` returns True if this node's etcd member needs no comparison with the others."""
         self._context = context
         self._trusts_own_member = trusts_own_member
         self._last_sent: channel.Peers | None = None
         self._silent_nodes: frozenset[int] = frozenset()
         self._working: frozenset[int] = frozenset()
-        """Nodes whose heartbeats show a working member, while this node has no database."""
+        """The nodes whose heartbeats show a working etcd member, while this node cannot reach the store."""
         self._replaced: frozenset[int] = frozenset()
 
     def announce(self) -> None:
-        """Send changed addresses of the nodes to the sentinel, and the endpoints of the database to its client."""
+        """Send changed node addresses to the sentinel, and update the etcd client's endpoints."""
         context = self._context
         nodes, view = context.nodes(), context.view
         quiet = context.quiet_networks()
@@ -50,7 +46,7 @@ class PeerEndpoints:
         self.use_endpoints()
 
     def heard_changed(self) -> None:
-        """Update the order of the database's endpoints if the sentinel hears different nodes than before."""
+        """Reorder the etcd endpoints if the set of nodes that the sentinel hears has changed."""
         context = self._context
         heard = {one.peer.node for one in context.heard() if not one.silent}
         silent_nodes = frozenset(spec.node for spec in context.nodes()) - heard - {context.node}
@@ -62,21 +58,18 @@ class PeerEndpoints:
             self.use_endpoints()
 
     def use_endpoints(self) -> None:
-        """Tell the client at which endpoints it reaches the database.
-
-        The client asks doubtful members of the database last, for example those of silent nodes.
-        """
+        """Update the etcd client's endpoints. Doubtful members, such as those of unreachable nodes, are tried last."""
         context = self._context
         specs = {spec.node: spec.client_url for spec in context.nodes()}
         doubtful = [url for node, url in specs.items() if node in self._silent_nodes]
         if not self._trusts_own_member() and len(self._silent_nodes) + 1 < len(specs):
-            doubtful.append(specs.get(context.node, ""))  # the data of this node's member were not compared yet
+            doubtful.append(specs.get(context.node, ""))  # this node's member has not been compared yet
         store_facts = ((node, context.view.store_member_fact(node)) for node in specs)
         doubtful += [specs[node] for node, fact in store_facts if fact is not None and fact.fails]
         context.etcd_client.use(self.endpoints(), doubtful)
 
     def endpoints(self) -> list[str]:
-        """Return the client endpoints of all database members, beginning with this node's own member (design §3)."""
+        """Return the client endpoints of all etcd members, with this node's first (design §3)."""
         context = self._context
         ordered = sorted(context.nodes(), key=lambda spec: (spec.node != context.node, spec.node))
         found = [spec.client_url for spec in ordered if self._has_member(spec)]
@@ -92,6 +85,6 @@ class PeerEndpoints:
 
     def _has_member(self, spec: NodeSpec) -> bool:
         quorum = self._context.quorum_spec
-        light = quorum.model == "light_witness" and bool(spec.weight)  # the other node may have gone on alone
+        light = quorum.model == "light_witness" and bool(spec.weight)  # the other node may have continued alone
         may_vote = bool(spec.votes) or spec.vote_pending or light or spec.node in self._working
         return may_vote and spec.node not in self._replaced

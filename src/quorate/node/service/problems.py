@@ -1,4 +1,4 @@
-"""Collect the problems that only this node can report: of its database member, its copies, lease and certificate."""
+"""Collect the problems that only this node can report: of its etcd member, snapshots, lease and certificate."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class NodeProblems(LocalValue):
     quorum: QuorumResourceTask
 
     def all(self) -> tuple[Problem, ...]:
-        """Return all present problems of this node."""
+        """Return all current problems of this node."""
         background = self.background
         waits = None if self.context.is_up() else self.links.problem
         silence, reported = self._silence(), self.context.view.store_member_fact(self.context.node)
@@ -69,7 +69,7 @@ class NodeProblems(LocalValue):
         )
 
     def _silence(self) -> Problem | None:
-        """Return a problem with its remedy if the database does not answer."""
+        """Return a problem with its remedy if the store does not respond."""
         context, report = self.context, self.context.report
         lease_over = report is not None and report.lease_until <= boot_time_s()
         nodes, own, age = context.nodes(), context.own_spec(), self.background.member_age
@@ -95,29 +95,29 @@ class NodeProblems(LocalValue):
         return silence_problem(context.replica_age_s(), lease_over=lease_over, has_answered=has_answered, remedy=remedy)
 
     def _clock(self) -> Problem | None:
-        """Return a problem if the clock of this node is the reason why the database does not answer."""
+        """Return a problem if this node's clock is why the store does not respond."""
         context = self.context
         return clock_problem(context.file_paths.pki / "node.pem", context.own_spec().name, dt.datetime.now(dt.UTC))
 
     def _quorum_storage(self) -> Problem | None:
-        """Return why this node cannot use the quorum storage. Without a database, no other report can say so."""
+        """Return why this node cannot use the quorum storage. Without a store, no other report can say so."""
         status = self.quorum.storage_status
         if not status.code:
             return None
         return error("quorum_storage_blocks", where="quorum", why=status.problem, steps=status.remedy)
 
     def _older_disk(self) -> Problem | None:
-        """Return a problem if this node's database member does not run because of the data on its disk."""
+        """Return a problem if this node's etcd member is blocked because of the data on its disk."""
         context = self.context
         what, known = self.background.member_age.problem(), context.view.store_member_fact(context.node)
         if not what or (known is not None and known.fails):
-            return None  # the database already reports this problem to every node
+            return None  # the store already reports this problem to every node
         return older_problem(context.own_spec().name, what)
 
     def _failed_tasks(self) -> Problem | None:
-        """Return a problem if background tasks have failed, and the database does not say so.
+        """Return a problem if background tasks have failed, and the store does not show that.
 
-        The task that tells the database can be one of them.
+        The task that writes it to the store can be one of them.
         """
         failed, known = self.context.supervisor.failures(), self.context.view.store_member_fact(self.context.node)
         if not failed or (known is not None and known.failed_tasks):
@@ -127,7 +127,7 @@ class NodeProblems(LocalValue):
     def _older_release(self) -> Problem | None:
         """Return a problem if this node runs a release that is too old for the cluster.
 
-        Such a node does not ask to be admitted, so the other nodes do not know its release.
+        Such a node does not request admission, so the other nodes do not know its release.
         """
         view, name = self.context.view, self.context.own_spec().name
         if functional_level(view) <= OWN_SOFTWARE.release:
@@ -136,14 +136,11 @@ class NodeProblems(LocalValue):
         return error("software_incompatible", where=f"node.{name}", node=name, why=why, steps=steps)
 
     def _taken_port(self) -> Problem | None:
-        """Return a problem if another program uses a port of this node's member.
-
-        Return None if the database already reports this problem to every node.
-        """
+        """Return a problem if another program occupies a port of this node's etcd member."""
         ports, own = self.background.ports, self.context.own_spec()
         known = self.context.view.store_member_fact(own.node)
         if not ports.port or (known is not None and known.fails):
-            return None  # the database already reports this problem to every node
+            return None  # the store already reports this problem to every node
         detail = port_words(ports.port, ports.program)
         fact = MemberFact(node=own.node, incarnation="", fails=True, detail=detail, port=ports.port)
         return failing_problem(own.name, fact)

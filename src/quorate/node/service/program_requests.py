@@ -1,8 +1,8 @@
-"""Answer the requests of programs that the resource hosts of this node pass on.
+"""Handle the requests of programs that this node's resource hosts forward.
 
-A program must not notice that the service has restarted. So if the service does not know enough yet, it answers with
-None, and the resource host repeats the request. This is also the answer if the request names an old assignment: the
-resource host then learns the number of the new one, or ends the resource.
+A program must not notice a daemon restart. So if the daemon does not know enough yet, it returns None, and the resource
+host retries. The same happens if the request names an old assignment: the host then learns the new number, or
+terminates the resource.
 """
 
 from __future__ import annotations
@@ -30,14 +30,14 @@ from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, refusal
 STATUS: Final = "/v1/pacemaker-status"
 LOCKS: Final = "/v1/locks"
 LIMIT_S: Final = 8.0
-"""The longest time for an answer. The resource host waits a little longer."""
+"""The timeout of a request. The resource host waits a little longer."""
 RETRY_S: Final = 0.2
 THREADS: Final = 8
-"""How many threads the requests of all programs can have at a time."""
+"""The maximum number of threads for the requests of all programs."""
 
 
 class ProgramRequests:
-    """Answers the programs of the resources on this node.
+    """Handles the requests of the resources' programs on this node.
 
     `locks_known` returns True if every resource host has reported its locks.
     """
@@ -53,7 +53,7 @@ class ProgramRequests:
         self._threads = Pool(THREADS)
 
     async def answer(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
-        """Return the answer, or None if the resource host should repeat the request soon."""
+        """Return the response, or None if the resource host should retry soon."""
         try:
             with belonging_to(self._threads):
                 return await self._answer(host, message)
@@ -65,14 +65,14 @@ class ProgramRequests:
 
     async def _answer(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         if message.request.method == "DELETE" and message.request.path.startswith(LOCKS):
-            # A resource host also sends this when a resource has ended. Its assignment is then often over.
+            # A resource host also sends this after a resource has stopped, when its assignment is often over.
             self._locks.release(host, message.resource_id, _lock_name(message))
             return DONE
         known = self._context.view.resources.get(message.resource_id)
         assignment = self._context.view.assignments.get(known.record.group) if known is not None else None
         if known is None or assignment is None:
             return None
-        # A replica that stands by has no number of its own, or one from the time when it was primary.
+        # A standby has no assignment number of its own, or one from when it was primary.
         stands_by = known.record.is_replicated and message.token < assignment.record.number
         if message.token != assignment.record.number and not (stands_by and _is_open_to_standbys(message)):
             return None
@@ -84,7 +84,7 @@ class ProgramRequests:
 
                 view = self._context.view
                 group = view.resources[message.resource_id].record.group
-                # To read the type of an OCF agent for the first time can take long.
+                # Reading an OCF agent's type for the first time can be slow.
                 primaries = await in_thread(self._primaries, tuple(view.resources_of[group].values()))
                 return ProgramAnswer(body=pacemaker_status(view, group, primaries))
             answer = self._keys.answer
@@ -126,11 +126,11 @@ class ProgramRequests:
 
 
 def _is_open_to_standbys(message: RequestToCluster) -> bool:
-    """Return True if a replica that stands by may send this request. It reads, or changes attributes of its node."""
+    """Return True if a standby may send this request: it only reads, or changes its own node's attributes."""
     path = message.request.path
     return path.startswith((STATUS, ATTRIBUTES)) or (message.request.method == "GET" and path.startswith(KEYS))
 
 
 def _lock_name(message: RequestToCluster) -> str:
-    """Return the name of a lock in the path of a request, or an empty text if the path names none."""
+    """Return the lock name in a request's path, or "" if there is none."""
     return message.request.path.removeprefix(LOCKS).removeprefix("/")

@@ -1,4 +1,4 @@
-"""React to changes of the cluster database: stop or evict this node, update its settings, and save the node list."""
+"""React to store changes: stop or evict this node, update its settings, and save the node list."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _ABOUT_NODES: Final = (
 
 
 class Reactions(LocalValue):
-    """Does what the service must do after each change of the database."""
+    """Runs the daemon's reactions to each store change."""
 
     context: NodeContext
     run_loop: RunLoop
@@ -47,8 +47,8 @@ class Reactions(LocalValue):
     peers: PeerEndpoints
 
     def changed(self, batch: WatchBatch | None) -> None:
-        """React to changes of the database. `batch` is None if the whole database was read again."""
-        if batch is not None and not batch.changes:  # the database only says that it works
+        """React to store changes. `batch` is None after a full reload of the store."""
+        if batch is not None and not batch.changes:  # only a progress notification
             self.context.replica_updated_at = boot_time_s()
             self.run_loop.look()
             return
@@ -61,7 +61,7 @@ class Reactions(LocalValue):
         self.context.replica_updated_at = boot_time_s()
         self.decisions.clear_stopping()
         if self.decisions.being_stopped and not self.shutdown.under_way:
-            self.run_loop.spawn(self.shutdown.run())  # a former service of this incarnation had begun the stop
+            self.run_loop.spawn(self.shutdown.run())  # a previous daemon of this incarnation began the stop
         self.own_eviction.check()
         if not self.own_eviction.unlisted:
             if batch is None or any(change.key.startswith(keys.SPEC_RESOURCE) for change in batch.changes):
@@ -73,7 +73,7 @@ class Reactions(LocalValue):
         self.run_loop.step()
 
     def _save_replica(self) -> None:
-        """Write to the disk what the next start of the service must know before it can read the database."""
+        """Save what the daemon must know at its next start, before it can read the store."""
         context, view = self.context, self.context.view
         if (
             view.cluster is None

@@ -1,7 +1,7 @@
-"""Keep this node's replica of the cluster database up to date: read everything, then apply every change.
+"""Keep this node's cache of the store up to date: read everything, then watch for changes.
 
-If the database no longer has all changes that this node has missed, the whole database is read again. The first node of
-a cluster writes the first content of the database.
+If the store has compacted changes that this node has missed, everything is read again. A cluster's first node
+initializes the store.
 """
 
 from __future__ import annotations
@@ -28,16 +28,16 @@ READ_PAUSE_S: Final = 0.1
 READ_LIMIT_S: Final = 1.0
 READ_LONGEST_S: Final = 16.0
 FOREIGN_PAUSE_S: Final = 5.0
-"""Seconds between two attempts to read a database that this node cannot use. Only a person can repair that."""
+"""Seconds between attempts to read a store that this node cannot use. Only an administrator can fix that."""
 SCHEMA: Final = b'{"version":2}'
-"""The format of the records. It rises only if this software cannot read the records of existing databases."""
+"""The schema version of the records. It rises only if this software cannot read existing stores."""
 
 Listener = Callable[[WatchBatch | None], None]
-"""A function that is called after the replica has changed. Its argument is None if the whole database was read."""
+"""A callback that runs after the cache has changed. Its argument is None after a full reload."""
 
 
 class Replication:
-    """Keeps the replica of this node up to date. After each change, the `listeners` are called in their order."""
+    """Keeps this node's cache up to date, and calls the `listeners` in order after each change."""
 
     def __init__(self, context: NodeContext, decisions: ServiceDecisions, listeners: tuple[Listener, ...]) -> None:
         self._context = context
@@ -46,7 +46,7 @@ class Replication:
         self._limit_s = READ_LIMIT_S
 
     async def run(self) -> None:
-        """Read the whole database, then apply its changes, until the task is cancelled."""
+        """Read the whole store, then apply its changes, until the task is cancelled."""
         while True:
             try:
                 await self._read_and_watch()
@@ -54,11 +54,11 @@ class Replication:
                 continue
             except StoreError as problem:
                 log.retry("replication", detail=f"the database cannot be read: {problem}")
-                self._limit_s = min(2 * self._limit_s, READ_LONGEST_S)  # a large database may need more time
+                self._limit_s = min(2 * self._limit_s, READ_LONGEST_S)  # a large store may need more time
                 await asyncio.sleep(READ_PAUSE_S)
 
     async def _read_and_watch(self) -> None:
-        """Read the whole database, then apply every change until the watch ends. Raises StoreError."""
+        """Read the whole store, then apply every change until the watch ends. Raises StoreError."""
         store, sent_at = self._context.store, boot_time_s()
         snapshot = await store.read(prefixes=keys.REPLICA, timeout_s=self._limit_s)
         self._limit_s = READ_LIMIT_S
@@ -77,7 +77,7 @@ class Replication:
         if self._is_replaced(snapshot):
             raise StoreUnavailable("the member that answered has the data from before a forced quorum")
         formed = self._context.file_paths.cluster_formed
-        if not formed.exists():  # from now on, a missing data folder is a loss of data
+        if not formed.exists():  # from now on, a missing data directory means data loss
             await in_thread(write_file, formed, self._context.identity.cluster_id.encode())
         self._decisions.read_all(snapshot.position, snapshot.items, sent_at)
         self._notify(None)
@@ -90,7 +90,7 @@ class Replication:
         try:
             epoch = decode(found.value if found else b"", CoordinatorRecord).epoch
         except Damaged:
-            return False  # the cluster was not formed yet, or the status reports the damage
+            return False  # the cluster was not formed yet, or the status reports the corruption
         return timeline_of(epoch) < timeline_of(self._context.known_epoch)
 
     def _notify(self, batch: WatchBatch | None) -> None:
@@ -98,10 +98,9 @@ class Replication:
             listener(batch)
 
     async def write_first_content(self) -> None:
-        """Write what `quorate cluster create` chose into an empty database. Raises StoreError.
+        """Write what `quorate cluster create` chose to an empty store. Raises StoreError.
 
-        If the database of this cluster had content before, the empty database is foreign or was emptied. In this case,
-        a warning is logged, and nothing is written.
+        If this cluster's store had content before, the empty one is foreign or was wiped. Then only log a warning.
         """
         file_paths, replica = self._context.file_paths, self._context.replica
         if file_paths.cluster_formed.exists():

@@ -25,27 +25,27 @@ AGENT_FOLDER: Final = Path("/usr/lib/ocf/resource.d")
 
 
 class InstalledTypes:
-    """Finds the resource types of this node by name.
+    """Finds this node's resource types by name.
 
-    Some types are read by a program that can take seconds, for example an OCF agent. The event loop must not wait for
-    it. So `find` returns the last answer, and only in a thread `why_unusable` asks again.
+    Some types, such as OCF agents, are read by a program that can take seconds, which must not block the event loop. So
+    `find` returns the cached result, and `why_unusable` reads the type again only when called in a thread.
     """
 
     def __init__(self) -> None:
         self._answers: dict[str, Manifest | str] = {}
         """The manifest of each type that was read, or why this node cannot use the type."""
         self._code_answers: dict[tuple[str, str], Manifest | str] = {}
-        """The same for code that was to be registered, by name and version."""
+        """The same for code submitted for registration, by name and version."""
 
     def find(self, type_name: str) -> Manifest | None:
-        """Return the manifest of a type, or None if this node cannot use it. Read only a type that was never read."""
+        """Return a type's manifest, or None if this node cannot use it. Read the type only on a cache miss."""
         if type_name not in self._answers:
             self.why_unusable(type_name)
         answer = self._answers[type_name]
         return answer if isinstance(answer, Manifest) else None
 
     def why_unusable(self, type_name: str) -> str:
-        """Read a type. Return why this node cannot use it, or an empty text if it can. This can take seconds."""
+        """Read a type. Return why this node cannot use it, or "" if it can. This can take seconds."""
         if not is_in_event_loop() or not is_read_by_program(type_name):
             try:
                 self._answers[type_name] = find_manifest(type_name)
@@ -57,7 +57,7 @@ class InstalledTypes:
         return "" if isinstance(answer, Manifest) else answer
 
     def read_code(self, type_name: str, code: str) -> Manifest | str:
-        """Return the manifest in the code of a type, or why this node cannot use it. A thread reads it again."""
+        """Return the manifest in a type's code, or why this node cannot use it. In a thread, bypass the cache."""
         key = type_name, version_of(code.encode())
         if not is_in_event_loop():
             try:
@@ -69,7 +69,10 @@ class InstalledTypes:
         return self._code_answers[key]
 
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
-        """Return what a type has against these properties. Ask an OCF agent, or look at a unit or at paths."""
+        """Return why a type rejects these properties, or None.
+
+        This may run an OCF agent, or inspect a unit or paths.
+        """
         if unit := unit_of(type_name):
             return asyncio.run(_objection_to_unit(unit))
         if type_name == "scheduled_job":
@@ -89,11 +92,11 @@ class InstalledTypes:
         return kind.objection(name, values) if issubclass(kind, OcfAgent) else None
 
     def names(self) -> tuple[str, ...]:
-        """Return the names of all types but those of systemd units and OCF agents. These have only their form."""
+        """Return the names of all types, with only placeholder patterns for systemd units and OCF agents."""
         return (*BUILT_IN, *own_type_names(), "systemd:UNIT", "ocf:PROVIDER:AGENT", f"{AGENT_TYPES}PROVIDER:AGENT")
 
     def search(self, text: str) -> tuple[str, ...]:
-        """Return the names of all installed types that contain this text, also of systemd units and OCF agents."""
+        """Return the names of all installed types that contain `text`, including systemd units and OCF agents."""
         units = {unit.stem for folder in UNIT_FOLDERS for unit in folder.glob("*.service") if unit.stem[-1] != "@"}
         files = (file for file in AGENT_FOLDER.glob("*/*") if file.is_file() and not file.name.startswith("."))
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)

@@ -1,4 +1,4 @@
-"""Run the service's decisions step by step, and execute their outputs in asyncio tasks."""
+"""Run the daemon's decisions step by step, and execute their outputs in asyncio tasks."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from quorate.wire import sentinel_channel as channel
 
 
 class RunLoop:
-    """Runs the decisions of the service step by step. Only `end` may be called before `start`."""
+    """Runs the daemon's decisions step by step. Only `end` may be called before `start`."""
 
     def __init__(self, context: NodeContext, decisions: ServiceDecisions, decision_log: DecisionLog) -> None:
         self._context = context
@@ -52,30 +52,30 @@ class RunLoop:
         self._stepped_at = 0.0
         """The time of the last step, in seconds since boot."""
         self._progress_at = 0.0
-        """When the sentinel was last told that this service makes progress, in seconds since boot."""
+        """When the daemon last reported progress to the sentinel, in seconds since boot."""
         self.lease_is_safe = asyncio.Event()
-        """Set when this service has seen or renewed a lease that needs no renewal for a while. Never cleared."""
+        """Set once this daemon has seen or renewed a lease that needs no renewal for a while. Never cleared."""
         self.ended = asyncio.Event()
-        """Set when the process must end."""
+        """Set when the process must exit."""
 
     def start(self, tasks: asyncio.TaskGroup, hosts: HostConnections, checkpoints: CheckpointTask) -> None:
-        """From now on, execute the service's decisions as tasks of the given group."""
+        """Start executing the daemon's decisions as tasks of this task group."""
         self._tasks, self._hosts, self._checkpoints = tasks, hosts, checkpoints
 
     @property
     def tasks(self) -> asyncio.TaskGroup:
-        """The group to which all asyncio tasks of this service belong."""
+        """The task group of all of the daemon's asyncio tasks."""
         assert self._tasks is not None, "the service has not started"
         return self._tasks
 
     def spawn(self, work: Coroutine[object, object, None], name: str = "") -> None:
-        """Run essential work in the background until it is done, or the service ends. Its error ends the service."""
+        """Run essential work in the background. An error in it terminates the daemon."""
         task = self.tasks.create_task(work, name=name or None, context=Context())  # not in the pool of a request
         self._requests.add(task)
         task.add_done_callback(self._requests.discard)
 
     def supervise(self, name: str, work: Callable[[], Awaitable[None]], pool: Pool | None = None) -> None:
-        """Run other work in the background. After an error, it starts again, and the status shows that."""
+        """Run non-essential work in the background. After an error it restarts, and the status shows that."""
 
         async def supervised() -> None:
             with belonging_to(pool):
@@ -89,18 +89,18 @@ class RunLoop:
             task.cancel()
 
     def end(self, *, stop_node: bool, archive_state: str = "", restart: bool = False) -> None:
-        """End the service process. With `stop_node`, the sentinel ends too, because the node has left the cluster.
+        """Exit the daemon. With `stop_node`, the sentinel exits too, because the node has left the cluster.
 
-        With `archive_state`, the sentinel adds this suffix to the name of the state folder, because the machine is not
-        a node any more. With `restart`, the sentinel asks the program that started the node to start it again.
+        With `archive_state`, the sentinel archives the state directory with this suffix, because the machine is no
+        longer a node. With `restart`, the sentinel asks the program that started the node to start it again.
         """
         self._context.send_to_sentinel(channel.ServiceEnds(stop_node, archive_state, restart))
         self.ended.set()
 
     async def step_regularly(self) -> None:
-        """Take a step in each heartbeat interval, or from time to time if there is nothing to do.
+        """Take a step in each heartbeat interval, or less often while idle.
 
-        Tell the sentinel that this service makes progress. A service without progress counts as hung.
+        Also report progress to the sentinel, which otherwise takes the daemon for hung.
         """
         while True:
             if self._context.replica_updated_at:
@@ -115,9 +115,9 @@ class RunLoop:
                 await asyncio.sleep(self._context.timings.progress_interval_s)
 
     def _show_progress(self, now: float) -> None:
-        """Tell the sentinel that this service makes progress, unless it was told so a moment ago.
+        """Report progress to the sentinel, unless that was just done.
 
-        The sentinel answers with a report only once in each heartbeat interval, so more messages would only wake it.
+        The sentinel replies with a report only once per heartbeat interval, so more messages would only wake it.
         """
         report, interval_s = self._context.report, self._context.timings.heartbeat_s
         if report is None or now - min(self._progress_at, report.now) >= interval_s:
@@ -187,7 +187,7 @@ class RunLoop:
         self._set_timer()
 
     async def _end_when_saved(self) -> None:
-        with contextlib.suppress(TimeoutError):  # the next service hears the same heartbeats
+        with contextlib.suppress(TimeoutError):  # the next daemon hears the same heartbeats
             async with asyncio.timeout(self._context.timings.hang_limit_s):
                 await self._context.replica_file.settled()
         self.ended.set()

@@ -1,7 +1,7 @@
-"""Connect the service to its sentinel, and pass each message of the sentinel to the parts that need it.
+"""Connect the daemon to its sentinel, and dispatch the sentinel's messages.
 
-If the connection to the sentinel breaks, the service ends. The sentinel then starts another service, and two services
-must never act for one node.
+If the connection breaks, the daemon exits: the sentinel then starts another, and two daemons must never act for one
+node.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class SentinelConnection:
         self._writer.write(channel.encode(message))
 
     async def messages(self) -> AsyncIterator[tuple[channel.ToService, bool]]:
-        """Yield each message of the sentinel, and if no newer one has arrived, until it closes. Raises BadLine."""
+        """Yield each message and whether it is the newest received, until the connection closes. Raises BadLine."""
         lines = channel.Lines()
         while data := await self._reader.read(1 << 16):
             arrived = lines.feed(data)
@@ -63,7 +63,7 @@ class SentinelConnection:
 
 
 class SentinelMessages(LocalValue):
-    """Receives the sentinel's messages, and passes them to the parts of the service."""
+    """Dispatches the sentinel's messages to the daemon's components."""
 
     context: NodeContext
     run_loop: RunLoop
@@ -74,18 +74,18 @@ class SentinelMessages(LocalValue):
     member_health: MemberHealthTask
     upgrade: UpgradeTask
     states_changed: Callable[[], None]
-    """Tells the readers of the API that states have changed without a change of the database."""
+    """Notifies API clients that states have changed without a store change."""
 
     async def receive(self, connection: SentinelConnection) -> None:
-        """Receive the sentinel's messages until the connection breaks, and then end the service.
+        """Dispatch the sentinel's messages until the connection breaks.
 
-        The service must end, because the sentinel starts another one.
+        Then make the daemon exit, because the sentinel starts another one.
         """
         async for message, is_newest in connection.messages():
             match message:
                 case Report():
                     self._reported(message)
-                    if is_newest:  # a service that is behind would never catch up with a step for each report
+                    if is_newest:  # with a step per report, a lagging daemon would never catch up
                         self.run_loop.look()
                     continue
                 case channel.StopNode():

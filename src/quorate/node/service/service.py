@@ -1,8 +1,7 @@
-"""Compose the service process: create every part, and start and stop the parts in order.
+"""The daemon process: create its components, and start and stop them in order.
 
-The parts of the service are started in this order: connection to the sentinel, decisions, database member, replication,
-API, background tasks. The parts of the service are stopped in this order: API, hosts, tasks, open requests, connection
-to the database, connection to the sentinel.
+Start order: sentinel connection, decisions, etcd member, watcher, API, background tasks. Stop order: API, hosts, tasks,
+open requests, etcd connection, sentinel connection.
 """
 
 from __future__ import annotations
@@ -50,10 +49,10 @@ from quorate.runtime.clock import boot_time_s
 
 
 class Service:
-    """Creates and runs all parts of this node's service."""
+    """Creates and runs all components of this node's daemon."""
 
     def __init__(self, file_paths: FilePaths) -> None:
-        """Create all parts of the service. Raises Refused if the settings or files of the node are wrong."""
+        """Create all components. Raises Refused if the node's settings or files are invalid."""
         self.context = context = load_context(file_paths)
         self.decisions = decisions = ServiceDecisions(
             context.membership,
@@ -161,7 +160,7 @@ class Service:
         self._run_loop.step_soon()
 
     async def run(self) -> None:
-        """Run the service until this process is told to end, or the connection to the sentinel breaks."""
+        """Run the daemon until it is told to exit, or the connection to the sentinel breaks."""
         run_loop = self._run_loop
         connection = await SentinelConnection.connect(self.context.file_paths.sentinel_socket)
         self.context.connect(connection.send)
@@ -170,7 +169,7 @@ class Service:
             asyncio.get_running_loop().add_signal_handler(number, run_loop.ended.set)
         async with asyncio.TaskGroup() as tasks:
             run_loop.start(tasks, self._hosts, self._background.checkpoints)
-            # These tasks hold the state on which safety depends. After an error, only a new service can rebuild it.
+            # Safety depends on the state of these tasks. After an error, only a new daemon can rebuild it.
             essential = {
                 "sentinel messages": self._messages.receive(connection),
                 "progress": run_loop.step_regularly(),
@@ -196,9 +195,9 @@ class Service:
         await connection.close()
 
     async def _start_member_and_run_light_witness(self) -> None:
-        """Start the database member, then keep the light witness up to date.
+        """Start the etcd member, then keep the light witness up to date.
 
-        If there is a light witness, it is asked before the member starts, because it can forbid this start.
+        A light witness is read before the member starts, because it can forbid that start.
         """
         if self.context.prevents_quorum:
             log.info("database member", detail="--prevent-quorum: the member waits until other nodes have a majority")
@@ -208,7 +207,7 @@ class Service:
 
 
 def main() -> int:
-    """Run the service until the sentinel ends it. Return an exit status."""
+    """Run the daemon until the sentinel stops it. Return an exit status."""
     file_paths = FilePaths.from_environment()
     logging.getLogger().addHandler(LibraryLog(log))
     try:

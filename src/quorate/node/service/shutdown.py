@@ -1,7 +1,7 @@
-"""Stop a node cleanly: move groups away, take the other groups offline, then leave the cluster (behaviours 02 §7.4).
+"""Stop a node cleanly: move groups away, take the rest offline, then leave the cluster (behaviours 02 §7.4).
 
-The database records that the node is stopping, so the coordinator moves the node's groups away. Each step of the stop
-checks the present state, so an interrupted stop can continue.
+The store records that the node is stopping, so the coordinator moves its groups away. Each step checks the current
+state, so an interrupted stop can resume.
 """
 
 from __future__ import annotations
@@ -23,17 +23,15 @@ from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S = 0.02
 STORE_LIMIT_S = 5.0
-"""Seconds that a stopping node waits for a database that accepts no change.
+"""How long a stopping node waits for a store that accepts no writes.
 
-Without the database, no group can move, and only the sentinel can report that this node has left. When a whole cluster
-is being stopped, its last nodes have no working database any more.
-"""
+Without the store no group can move, and only the sentinel can report that this node has left. When a whole cluster
+stops, its last nodes have no working store."""
 
 VOTE_REMOVAL_LIMIT_S = 10.0
-"""Seconds that a stopping node waits until its vote is removed. etcd may need 5 s to remove a vote.
+"""How long a stopping node waits for the removal of its vote. etcd may need 5 s for that.
 
-The vote of a stopping node is removed if the other nodes could not go on otherwise.
-"""
+The vote is removed only if the other nodes could not continue otherwise."""
 
 
 class Shutdown:
@@ -46,11 +44,7 @@ class Shutdown:
         decisions: ServiceDecisions,
         hand_overs: tuple[Callable[[], Awaitable[None]], ...] = (),
     ) -> None:
-        """Prepare the clean stop of this node.
-
-        The functions in `hand_overs` are awaited one after the other, when no group runs on this node any more and
-        before the node leaves.
-        """
+        """`hand_overs` are awaited in order, after all groups have stopped here and before the node leaves."""
         self._context = context
         self._run_loop = run_loop
         self._decisions = decisions
@@ -58,7 +52,7 @@ class Shutdown:
         self.under_way = False
 
     async def run(self, after: Callable[[], Awaitable[None]] | None = None) -> None:
-        """Move groups away, take the other groups offline, leave the cluster, call `after`, and end the service."""
+        """Move groups away, take the rest offline, leave the cluster, call `after`, and exit the daemon."""
         if self.under_way:
             return
         self.under_way = True
@@ -100,7 +94,7 @@ class Shutdown:
         self._run_loop.end(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
 
     async def _wait_until_vote_removed(self) -> None:
-        """Wait until this node has no vote any more, if the other nodes could not go on otherwise."""
+        """Wait until this node's vote is removed, if the other nodes could not continue otherwise."""
         context, view = self._context, self._context.view
         try:
             async with asyncio.timeout(VOTE_REMOVAL_LIMIT_S):
@@ -115,11 +109,11 @@ class Shutdown:
             )
 
     async def _wait_for_others(self, limit_s: float) -> None:
-        """If the whole cluster stops, keep this node's member of the database until all other nodes have left.
+        """If the whole cluster stops, keep this node's etcd member running until all other nodes have left.
 
-        If this node's member ended earlier, the last nodes would have no majority. They could record neither that their
-        groups have ended nor that they have left. A node whose heartbeats arrive gets as much time to stop its groups
-        as this node. If all other nodes are silent, this node waits only `STORE_LIMIT_S`, because they may have failed.
+        Otherwise the last nodes would have no majority, and could record neither that their groups have stopped nor
+        that they have left. A node whose heartbeats arrive gets as much time to stop its groups as this one. If all
+        other nodes are unreachable, wait only `STORE_LIMIT_S`, because they may have failed.
         """
         view, now_s = self._context.view, asyncio.get_running_loop().time
         heard_at_s = now_s()
@@ -163,6 +157,6 @@ class Shutdown:
 
 
 def destroyed_suffix(context: NodeContext) -> str:
-    """Return the suffix for the renamed state folder if the cluster is being destroyed, else an empty text."""
+    """Return the suffix for the archived state directory if the cluster is being destroyed, else ""."""
     cluster = context.view.cluster
     return f"node-{context.node}" if cluster is not None and cluster.record.destroyed is not None else ""

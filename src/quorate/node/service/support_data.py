@@ -1,9 +1,8 @@
-"""Read what people need to find a fault: facts about this machine, and its logs.
+"""Collect troubleshooting data: diagnostics of this machine, and its logs.
 
-Administrators send these data to others. Secrets are hidden when a line is written. For lines that came
-another way, the current secrets of the cluster are replaced again before the data leave the node.
-
-Operators read the log of a resource, so it is masked only with the secrets of this resource.
+Administrators send this data to others. Secrets are masked when a line is written. To cover lines from other sources,
+the cluster's current secrets are masked again before the data leaves the node. Operators may read a resource's log, so
+it is masked only with that resource's secrets.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ from quorate.schema.support import (
 )
 
 PART_BYTES: Final = 1 << 21
-"""The size of a part before it is compressed. An answer of a node may have 1 MiB, and logs become ten times smaller."""
+"""The uncompressed size of a part. A node's response is limited to 1 MiB, and logs compress tenfold."""
 PROGRAM_LIMIT_S: Final = 5.0
 PROGRAM_LIMIT_BYTES: Final = 32 << 20
 PROGRAMS: Final = {
@@ -55,7 +54,7 @@ PROGRAMS: Final = {
     "processes.txt": ("ps", "-eo", "pid,ppid,user,pcpu,pmem,etime,comm"),
     "time.txt": ("timedatectl",),
 }
-"""Programs whose output is a fact, by the name of the file. The arguments of processes could contain passwords."""
+"""The diagnostic commands, by output file name. Process arguments are omitted: they could contain passwords."""
 FILES: Final = {
     "system.txt": "/etc/os-release",
     "load.txt": "/proc/loadavg",
@@ -63,12 +62,12 @@ FILES: Final = {
     "pressure.txt": "/proc/pressure/io",
 }
 JOURNAL: Final = "journal.log"
-"""The log of the sentinel, which systemd keeps. Machines without systemd do not have it."""
+"""The sentinel's log in the systemd journal. Machines without systemd do not have it."""
 JOURNAL_ENTRIES: Final = 5000
-"""How many entries of the journal a part has at most."""
+"""The maximum number of journal entries in a part."""
 MOST_LINES: Final = 1000
 LINE_LENGTH: Final = 500
-"""The limits of the log of a resource, so that the answer of a node fits into 1 MiB."""
+"""The limits of a resource's log, so that a node's response fits into 1 MiB."""
 _OWN_TIME: Final = re.compile(r"^\d{4}-\d\d-\d\dT[\d:.]+Z ")
 _PRIVATE_KEY: Final = re.compile(
     r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(-----END [A-Z ]*PRIVATE KEY-----|\Z)", re.DOTALL
@@ -76,14 +75,14 @@ _PRIVATE_KEY: Final = re.compile(
 
 
 class SupportData:
-    """Reads the facts and logs of one node."""
+    """Reads one node's diagnostics and logs."""
 
     def __init__(self, file_paths: FilePaths, view: ClusterView, secret_keys: SecretKeys, worker: Worker) -> None:
         self._paths, self._view, self._secret_keys = file_paths, view, secret_keys
         self._worker = worker
 
     async def describe(self, node: str, time_s: float) -> MachineDescription:
-        """Return facts about this machine, and the names of its logs."""
+        """Return this machine's diagnostics, and the names of its logs."""
         reader = self._reader()
         facts, logs = await in_thread(lambda: (reader.facts(), tuple(reader.logs())))
         return MachineDescription(node=node, time_s=time_s, facts=facts, logs=logs)
@@ -93,7 +92,7 @@ class SupportData:
         return await self._worker.run(self._reader().read_log, request)
 
     async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
-        """Return the newest lines of a resource from the log of the service, and from the journal of its unit."""
+        """Return a resource's newest lines from the daemon's log, and from its unit's journal."""
         known = self._view.stored_resources.get(stored_id(request.resource))
         if known is None:
             return ResourceLog()
@@ -180,13 +179,13 @@ class _Reader(LocalValue):
 
 
 def without_secrets(text: str, secrets: SecretMask) -> str:
-    """Return the text with `***` in the place of these secrets, and without private keys."""
+    """Return the text with these secrets and all private keys replaced by `***`."""
     return secrets.hide(_PRIVATE_KEY.sub("***", text))
 
 
 def _logged_lines(folder: Path, request: ResourceLogRequest) -> Iterator[LogLine]:
-    """Yield the lines of a resource from the ends of the present and the former log of the service, newest first."""
-    mark = f'"resource": "{request.resource}'.encode()  # the id of a copy begins with it
+    """Yield a resource's lines from the tails of the daemon's current and rotated log, newest first."""
+    mark = f'"resource": "{request.resource}'.encode()  # an instance's ID has this prefix too
     for name in ("service.log", "service.log.1"):
         try:
             with (folder / name).open("rb") as log:
@@ -199,7 +198,7 @@ def _logged_lines(folder: Path, request: ResourceLogRequest) -> Iterator[LogLine
                 entry = json.loads(line)
                 at_us = round(datetime.fromisoformat(entry["timestamp"]).timestamp() * 1_000_000)
                 found = LogLine(at_us=at_us, level=entry["level"], text=entry["text"])
-            except (ValueError, KeyError):  # the line is cut, or is another event
+            except (ValueError, KeyError):  # the line is truncated, or is another event
                 continue
             if at_us <= request.after_us:
                 return

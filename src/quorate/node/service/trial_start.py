@@ -1,7 +1,7 @@
-"""Prove that this release can run the node of this machine, without any effect on the running node (decision 0194).
+"""Prove that this release can run this machine's node, without affecting the running node (decision 0194).
 
-The running release starts this program before an upgrade. The program loads all code of a node, reads the node's files,
-and prints its release. If it fails, the node keeps its present release.
+The running release starts this program before an upgrade. It imports all code of a node, reads the node's files, and
+prints its release. If it fails, the node keeps its current release.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Replace the programs of this node by the installed release, while all groups run on (decision 0194).
+"""Upgrade this node in place to the installed release, while all groups keep running (decision 0194).
 
-The next release must first prove in two trials that it can run this node: it loads its code and reads the node's files,
-and then it continues from a copy of the sentinel's state. Only then does the sentinel execute the next release.
+The new release must first pass two dry runs: it imports its code and reads the node's files, and then it resumes from a
+copy of the sentinel's state. Only then does the sentinel re-execute itself with the new release.
 """
 
 from __future__ import annotations
@@ -30,22 +30,22 @@ if TYPE_CHECKING:
     from quorate.control.execution.context import Context
 
 START_LIMIT_S: Final = 60.0
-"""Seconds in which the next release must load its code and read the files of this node."""
+"""The timeout for the new release to import its code and read this node's files."""
 ANSWER_LIMIT_S: Final = 5.0
-"""Seconds in which the sentinel must copy its state."""
+"""The timeout for the sentinel to save its state."""
 REPLACEMENT_LIMIT_S: Final = 60.0
-"""Seconds in which the sentinel and the service of the next release must take over from this service."""
+"""The timeout for the new release's sentinel and daemon to take over from this daemon."""
 
 
 class Refusal(Exception):
-    """This node must keep its release. The text says why."""
+    """This node must keep its release. The message says why."""
 
 
 def installed_python(running: Path) -> str:
-    """Return the Python program of the installed release. `running` is the folder of the release that runs.
+    """Return the installed release's Python interpreter. `running` is the running release's directory.
 
-    A node that was not installed from its package executes its own release again. Raises Refusal if other users than
-    root can change the installed release: an operator could then make root execute their program.
+    A node that was not installed from the package re-executes its own release. Raises Refusal if non-root users can
+    modify the installed release: an operator could then make root execute their program.
     """
     installed = running.parent / "current" / "bin" / Path(sys.executable).name
     if not installed.exists():
@@ -56,10 +56,10 @@ def installed_python(running: Path) -> str:
 
 
 class UpgradeTask:
-    """Carries out the requests to upgrade this node."""
+    """Executes the requests to upgrade this node."""
 
     def __init__(self, context: NodeContext, api: Context, api_listens: asyncio.Event) -> None:
-        """Prepare the task. `api` gives commands access to this node."""
+        """Set up the task. `api` is the context in which it runs commands."""
         self._api_listens = api_listens
         self._replaced_for = ""
         self._context = context
@@ -68,9 +68,9 @@ class UpgradeTask:
         self._answer: asyncio.Future[StateCopied] | None = None
 
     def replaced(self, request: str) -> None:
-        """Note that the sentinel has replaced its program for this request."""
+        """Record that the sentinel has re-executed itself for this request."""
         self._replaced_for = request
-        if software_of(self._context.view, self._context.node).upgrade == request:  # only the service has started again
+        if software_of(self._context.view, self._context.node).upgrade == request:  # only the daemon has restarted
             self._report_replacement()
 
     def _report_replacement(self) -> None:
@@ -81,14 +81,14 @@ class UpgradeTask:
             self._context.membership.software = replace(software, etcd=replace(software.etcd, restarts=True))
 
     def answered(self, answer: StateCopied) -> None:
-        """Take the answer of the sentinel."""
+        """Deliver the sentinel's response to the waiting request."""
         if self._answer is not None and not self._answer.done():
             self._answer.set_result(answer)
 
     async def run(self) -> None:
-        """Carry out each request when it is this node's turn. Never returns."""
+        """Execute each request when it is this node's turn. Never returns."""
         context = self._context
-        await self._api_listens.wait()  # an upgrade is complete only when the new release answers commands
+        await self._api_listens.wait()  # an upgrade is complete only when the new release serves the API
         while True:
             await context.stepped()
             self._report_replacement()
@@ -103,7 +103,7 @@ class UpgradeTask:
 
     async def _request(self, installed: str) -> None:
         """Request the upgrade of this node, as `quorate node upgrade` does."""
-        # The code of commands is loaded only now, in a thread, so that the service starts fast.
+        # Import the command code lazily, in a thread, so that the daemon starts fast.
         await in_thread(importlib.import_module, "quorate.control.nodes.upgrade_node")
         from quorate.control.execution import executor
         from quorate.control.nodes.upgrade_node import upgrade_node
@@ -133,7 +133,7 @@ class UpgradeTask:
         membership.software = replace(membership.software, upgrade=request, upgrade_problem=problem)
 
     async def _try_programs(self, python: str) -> None:
-        """Let the next release load its code and read the files of this node. Raises Refusal."""
+        """Have the new release import its code and read this node's files. Raises Refusal."""
         output = await _run(python, START_LIMIT_S, "quorate.node.service.trial_start")
         try:
             offered = decode(output.splitlines()[-1], Software, "software")
@@ -143,14 +143,14 @@ class UpgradeTask:
             raise Refusal(why)
 
     async def _try_state(self, python: str) -> None:
-        """Let the next release continue from a copy of the sentinel's state. Raises Refusal."""
+        """Have the new release resume from a copy of the sentinel's state. Raises Refusal."""
         answer = await self._ask(CopyState())
         if answer.problem:
             raise Refusal(answer.problem)
         await _run(python, START_LIMIT_S, *await in_thread(_trial))
 
     async def _ask(self, message: CopyState | ReplaceProgram, limit_s: float = ANSWER_LIMIT_S) -> StateCopied:
-        """Send a message to the sentinel, and return its answer. Raises Refusal."""
+        """Send a message to the sentinel, and return its response. Raises Refusal."""
         self._answer = asyncio.get_running_loop().create_future()
         self._context.send_to_sentinel(message)
         try:
@@ -161,14 +161,14 @@ class UpgradeTask:
 
 
 def _trial() -> tuple[str, str]:
-    """Return the module that tries a copied state, and its argument. This loads the code of the sentinel."""
+    """Return the module and argument for the dry run of the state. This imports the sentinel's code."""
     from quorate.node.sentinel.next_program import MODULE, TRY
 
     return MODULE, TRY
 
 
 async def _run(python: str, limit_s: float, module: str, *arguments: str) -> bytes:
-    """Run a module of another release, and return its output. Raises Refusal with the last line of its errors."""
+    """Run a module of another release and return its output. Raises Refusal with the last line of its stderr."""
     command = (python, *python_module(module, *arguments)[1:])
     try:
         ended = await ChildProgram(command, limit_s=limit_s, environment=quorate_environment()).run()

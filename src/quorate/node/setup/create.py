@@ -1,9 +1,8 @@
 """Create a cluster with this machine as its first node (`cluster create`).
 
-`plan_cluster` makes the records of the cluster and of its first node, or raises Refused with all problems.
-`plan_cluster` changes nothing on the machine. `create_cluster` makes the keys, and `node.setup.install` writes all
-files in one step. The service writes the cluster and the node into the database when it forms the cluster for the first
-time.
+`plan_cluster` builds the records of the cluster and its first node without changing the machine, or raises Refused with
+all problems. `create_cluster` generates the keys, and `node.setup.install` writes all files in one step. The daemon
+writes the records to the store when it first forms the cluster.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ from quorate.node.setup.install import NodeInstallation, address_problems, chose
 from quorate.node.setup.progress import ProgressReports, Report
 
 ADMINISTRATOR: Final = "administrator"
-"""The name of the first user: the person who creates the cluster."""
+"""The name of the first user, who creates the cluster."""
 
 FABRIC_SPACE: Final = ipaddress.IPv4Network("100.64.0.0/10")
 """The range from which fabric addresses are chosen by default: the shared address space (RFC 6598).
@@ -69,16 +68,15 @@ class SetupOptions(LocalValue):
     ports: Mapping[str, int] = {}
     check_addresses: bool = True
     address: str = ""
-    """The cluster's own address, at which clients reach the cluster. Empty: none."""
+    """The cluster's virtual IP, at which clients reach it. Empty for none."""
 
 
 def create_cluster(
     file_paths: FilePaths, options: SetupOptions, report: Report = lambda _: None
 ) -> tuple[Replica, tuple[Problem, ...]]:
-    """Make this machine the first node of a new cluster. Return the records of the cluster, and warnings.
+    """Make this machine the first node of a new cluster. Return the cluster's records, and warnings.
 
-    `report` gets the progress. Raises Refused with all problems. If the function raises Refused, it leaves no files on
-    the machine.
+    `report` receives the progress. Raises Refused with all problems, and then leaves no files on the machine.
     """
     progress = ProgressReports(report)
     progress.start("check the machine", options.node_name)
@@ -132,9 +130,9 @@ def _first_user() -> UserCertificate:
 
 
 def _save_administrator(authority: str, administrator: pki.Issued, cluster: str, node: NodeSpec) -> tuple[Problem, ...]:
-    """Save a profile with which the user who creates the cluster can also administer it from other machines.
+    """Save a client context with which the cluster's creator can also administer it from other machines.
 
-    The user root on a node needs no profile.
+    Root on a node needs none.
     """
     profile = Profile(
         cluster=cluster,
@@ -156,7 +154,7 @@ def _host(address: str) -> str:
 
 
 def option_problems(options: SetupOptions, nodes: Iterable[str]) -> list[Problem]:
-    """Return what is wrong with the options, and with these names of nodes, whichever machine creates the cluster."""
+    """Return the problems of the options and node names that do not depend on the machine."""
     problems = name_problems(options.name, "name")
     problems += [one for node in nodes for one in name_problems(node, f"node.{node}", host=True)]
     problems += check_value(ADDRESS, options.address, "address") if options.address else []
@@ -276,10 +274,10 @@ def _fabric_prefix(
 
 
 def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> dict[str, bytes]:
-    """Return the records of a core group with this address, by their keys in the database. Raises Refused.
+    """Return the records of a core group with this address, by store key. Raises Refused.
 
-    The database does not exist yet. So the records are kept in the file replica.json, and the service writes them when
-    it forms the cluster for the first time.
+    The store does not exist yet. So the records are kept in replica.json, and the daemon writes them when it first
+    forms the cluster.
     """
     if problems := check_value(ADDRESS, address, "address"):
         raise Refused(problems)
@@ -301,10 +299,10 @@ def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> di
 
 
 def is_virtual_machine(processors: Path = Path("/proc/cpuinfo"), firmware: Path = Path("/sys/class/dmi/id")) -> bool:
-    """Return True if the processor or the firmware of this machine names a hypervisor."""
+    """Return True if this machine's CPU flags or firmware indicate a hypervisor."""
     with contextlib.suppress(OSError):
         if "hypervisor" in processors.read_text().split():
             return True
-        product = (firmware / "product_name").read_text().casefold()  # only x86 processors have the flag
+        product = (firmware / "product_name").read_text().casefold()  # only x86 CPUs have the flag
         return any(word in product for word in ("virtual", "kvm", "qemu", "vmware", "compute engine"))
     return False

@@ -1,14 +1,13 @@
 """Force quorum: make one node's data the cluster's data after all other voters are lost (behaviours 02 §8.9).
 
-The node must be stopped. The command starts the node's own member of the database together with *temporary members*.
-Temporary members are empty members with the identity and the address of lost members. This machine uses the addresses
-of the lost members until the command ends.
+The node must be stopped. The command starts its etcd member together with *temporary members*: empty members with the
+identity and address of lost ones. This machine uses those addresses until the command exits.
 
-A member with an empty log votes for any other member. So this node's member becomes the leader with its whole log, and
-no entry that it has ever accepted is dropped. etcd's own `--force-new-cluster` drops entries that are not known to be
-committed: the last acknowledged write was lost in 8 of 8 runs.
+A member with an empty log votes for any other. So this node's member becomes the leader with its whole log, and no
+entry that it has accepted is dropped. etcd's own `--force-new-cluster` drops entries that are not known to be
+committed: it lost the last acknowledged write in 8 of 8 runs.
 
-Then every lost voter is removed from the database for good. A lost node that returns renames its data and joins again.
+Then every lost voter is permanently removed from etcd. A lost node that returns archives its data and rejoins.
 
 A node that has given up its vote cannot be elected. It gets a new member with a copy of its data file (decision 0279).
 """
@@ -67,28 +66,25 @@ from quorate.runtime.threads import in_thread
 RECORD_LIMIT_S: Final = 10.0
 LEADER_LIMIT_S: Final = 30.0
 LISTED_LIMIT_S: Final = 5.0
-"""The longest wait, in seconds, until the node's own member lists all recorded voters.
+"""How long to wait for the node's own member to list all recorded voters.
 
-The wait can end without a result, because a voter may have been removed from the database without a change of its
-record.
-"""
+This can time out, because a voter may have been removed from etcd without a change of its record."""
 REMOVAL_LIMIT_S: Final = 60.0
-"""The longest time for removing all lost voters. etcd removes a member only after all voters have been connected for 5
-s."""
+"""The timeout for removing all lost voters. etcd removes a member only after all voters have been connected for 5 s."""
 END_LIMIT_S: Final = 5.0
 PAUSE_S: Final = 0.2
 
 Say = Callable[[str], None]
 
 
-# ---------------------------------------------------------------- doing it
+# ---------------------------------------------------------------- execution
 
 
 async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: str, say: Say) -> int:
-    """Force quorum as planned. Return the last revision of the database.
+    """Force quorum as planned, and return the store's last revision. Raises Refused.
 
-    Raises Refused. The function leaves no process running. If the command is interrupted, it can be repeated: nothing
-    changes until the lost voters are removed, and each removal is final.
+    No process is left running. An interrupted command can be repeated: nothing changes until the lost voters are
+    removed, and each removal is final.
     """
     settings = load(file_paths.settings)
     use_for_object_stores(Proxy(settings.proxy, settings.no_proxy))
@@ -116,7 +112,7 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
 
 
 def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None:
-    """Let the next service use only this node's member. A lost voter could answer with the replaced database."""
+    """Make the next daemon use only this node's member. A lost voter could respond with the replaced store."""
     data_dir = file_paths.store / member_name(plan.own.node)
     for note_file in (
         blocked_member_file(data_dir),
@@ -124,7 +120,7 @@ def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None
         file_paths.seen_logs,
         file_paths.read_position,
     ):
-        note_file.unlink(missing_ok=True)  # void now: this disk has the data of the cluster
+        note_file.unlink(missing_ok=True)  # obsolete: this disk now has the cluster's data
         flush_folder(note_file.parent)
     nodes = tuple(known.record for _, known in sorted(view.nodes.items()))
     replica = replace(plan.replica, nodes=nodes, quorum=view.quorum_spec, epoch=view.authority.epoch, abandoned=False)
@@ -132,10 +128,7 @@ def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None
 
 
 async def _claim_witness_record(file_paths: FilePaths, plan: Plan, say: Say) -> None:
-    """Write this node into the record of the light witness, whatever the record said before.
-
-    The record then blocks a lost node that starts alone.
-    """
+    """Name this node in the light witness's record unconditionally, which blocks a lost node that starts alone."""
     spec = plan.replica.quorum
     kind = light_kind(spec)
     assert kind is not None
@@ -161,7 +154,7 @@ async def _claim_witness_record(file_paths: FilePaths, plan: Plan, say: Say) -> 
 
 @contextlib.asynccontextmanager
 async def _addresses(plan: Plan, *, managed: bool) -> AsyncIterator[None]:
-    """Give this machine its own fabric address and those of the temporary members, and remove them at the end."""
+    """Add this node's and the temporary members' fabric addresses to this machine while the context is open."""
     if not managed:
         yield
         return
@@ -195,10 +188,7 @@ class _Running(MutableState):
         await asyncio.gather(*(end_owned(process, END_LIMIT_S) for process in self.processes))
 
     def ended(self) -> tuple[str, str] | None:
-        """Return the name of a member that has ended too early, and its last log line.
-
-        Return None if all members run.
-        """
+        """Return the name and last log line of a member that has exited early, or None if all are running."""
         for process, log in zip(self.processes, self.logs, strict=True):
             if process.returncode is not None:
                 lines = log.read_text(errors="replace").strip().splitlines() or ["no output"]
@@ -208,7 +198,7 @@ class _Running(MutableState):
 
 @contextlib.asynccontextmanager
 async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -> AsyncIterator[_Running]:
-    """Run this node's member and the temporary members, and end them at the end of this context."""
+    """Run this node's member and the temporary members while the context is open."""
     timings = PROFILES[plan.replica.cluster.profile]
     peers: PeerList = ((member_name(plan.own.node), f"{plan.own.fabric_address}:{plan.own.peer_port}"),)
     tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, folder / "pki")
@@ -237,7 +227,7 @@ async def _new_member(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str
         own,
         draft,
         ((data_dir.name, f"{own.fabric_address}:{own.peer_port}"),),
-        cluster=secrets.token_hex(8),  # with another cluster id, etcd rejects all previous members
+        cluster=secrets.token_hex(8),  # with another cluster ID, etcd rejects all previous members
         timings=PROFILES[plan.replica.cluster.profile],
         tls=temporary_member_certificate(file_paths, own, (), folder / "pki"),
         new=True,
@@ -259,13 +249,13 @@ def _install(draft: Path, data_dir: Path) -> None:
     if not any(data_file(draft).parent.glob("*.snap")):  # further members would get only the new log, without the keys
         raise UnreadableData("etcd has written no snapshot")
     if data_dir.exists():
-        never_voted_file(data_dir).unlink(missing_ok=True)  # the voters are lost, so these data may be the newest
+        never_voted_file(data_dir).unlink(missing_ok=True)  # the voters are lost, so this data may be the newest
         archive_folder(data_dir, never_voted_file(data_dir))
     draft.rename(data_dir)
 
 
 async def _listed_members(file_paths: FilePaths, plan: Plan) -> PeerList:
-    """Return all members of the database that this node's own member lists. Raises Refused if it lists none."""
+    """Return the member list of this node's etcd member. Raises Refused if it lists none."""
     voters = [spec.peer_url for spec in (plan.own, *plan.lost) if spec.votes]
     found = await listed_by(file_paths, plan.own, voters, LISTED_LIMIT_S)
     found = found or await listed_by(file_paths, plan.own, [plan.own.peer_url], LEADER_LIMIT_S)
@@ -288,10 +278,7 @@ async def _wait_for_leader(etcd_client: EtcdClient, running: _Running) -> None:
 
 
 async def _remove_others(etcd_client: EtcdClient, plan: Plan, say: Say) -> None:
-    """Remove all other members from the database. Members that no temporary member replaces are removed first.
-
-    The temporary members are needed for a majority while the database still has any other member.
-    """
+    """Remove all other members from etcd, the temporary ones last, because the majority needs them."""
     temporary_urls = {spec.peer_url for spec in plan.replaced_nodes}
 
     def rank(member: Member) -> bool:
@@ -315,10 +302,10 @@ async def _remove_others(etcd_client: EtcdClient, plan: Plan, say: Say) -> None:
 
 
 async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at: str) -> ClusterView:
-    """Write the result of the forced quorum to the database, and return its new content.
+    """Write the result of the forced quorum to the store, and return the store's new content.
 
-    The lost nodes are recorded as down. The proof is that the person who forced quorum confirmed it. The new epoch is
-    higher than any epoch that the other nodes can have seen.
+    The lost nodes are recorded as down; the proof is the administrator's confirmation. The new epoch is higher than any
+    that the other nodes can have seen.
     """
     at_s = datetime.fromisoformat(at).timestamp()
     etcd = EtcdStore(etcd_client, generation=plan.identity.store_generation)
@@ -343,7 +330,7 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
                     boot_id=record.boot_id,
                     at_s=at_s,
                 )
-                # It may have stopped cleanly after these data were written, so this is no failure of the node.
+                # It may have stopped cleanly after this data was written, so this does not count as a node failure.
                 counted = replace(failures_of(view, node), last_counted=record.incarnation)
                 writes += [Put(keys.member(node), encode(down)), Put(f"{keys.NODE_FAILURES}{node}", encode(counted))]
         if plan.quorum_lost or plan.light_lost or view.quorum_spec.votes:

@@ -1,7 +1,7 @@
-"""Check if quorum can be forced on this node, and plan the steps (behaviours 02 §8.9). Nothing is changed.
+"""Check whether quorum can be forced on this node, and plan the steps (behaviours 02 §8.9). Nothing is changed.
 
-This process holds the lock of the sentinel from the first check until it ends. Without the lock, systemd could start
-the node while the administrator reads the question, or while quorum is being forced.
+This process holds the sentinel's lock from the first check until it exits. Otherwise systemd could start the node while
+the administrator reads the prompt, or while quorum is being forced.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class Plan(LocalValue):
     seed: Path | None = None
     """The data directory from which a new member is created. None if this node's own member can be elected."""
     data_at_s: float = 0.0
-    """When these data last changed, as wall time."""
+    """When this data last changed, as Unix time."""
 
     @property
     def replaced_nodes(self) -> tuple[NodeSpec, ...]:
@@ -66,8 +66,7 @@ class Plan(LocalValue):
 def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
     """Return the plan for a forced quorum. Raises Refused with all reasons why quorum cannot be forced.
 
-    Nothing is changed, but this process takes the lock of the sentinel. So the node cannot start until this process
-    ends.
+    Nothing is changed, but this process takes the sentinel's lock, so the node cannot start until it exits.
     """
     identity = load_identity(file_paths)
     if identity is None:

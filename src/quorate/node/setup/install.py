@@ -1,8 +1,7 @@
-"""Write the files that make a machine a node, so that either all of them are there or none.
+"""Atomically install the files that make a machine a node.
 
-All files are first written and flushed into a folder inside the state folder, and then moved into place. If an attempt
-is interrupted, the next attempt removes the files that the interrupted one left. Files that were there before are never
-removed.
+All files are first written and fsynced in a staging directory inside the state directory, and then moved into place.
+The next attempt removes what an interrupted one has left. Files that existed before are never removed.
 """
 
 from __future__ import annotations
@@ -37,20 +36,14 @@ PORTS: Final = {
 
 
 FILES_BEFORE_IDENTITY: Final = ("pki", "replica.json")
-"""The files and folders that are moved into place before the identity file."""
+"""The files and directories that are moved into place before the identity file."""
 
 MOVING: Final = "moving"
-"""A file in the staging folder.
-
-If the file exists, files beside the staging folder may come from an interrupted attempt.
-"""
+"""A marker in the staging directory. If it exists, files beside that directory may be from an interrupted attempt."""
 
 
 class NodeInstallation(LocalValue):
-    """The content of all files of a new node.
-
-    `pki` has the content of each key file by the file names of `adapters.pki`.
-    """
+    """The content of all files of a new node. `pki` maps the file names of `adapters.pki` to their content."""
 
     identity: Identity
     replica: Replica
@@ -61,7 +54,7 @@ class NodeInstallation(LocalValue):
 def machine_problems(file_paths: FilePaths) -> list[Problem]:
     """Return why this machine cannot become a node.
 
-    The reasons are: it is a node already, its state folder is not empty, or its etcd can lose data.
+    It may be a node already, its state directory may not be empty, or its etcd may be able to lose data.
     """
     try:
         identity = load_identity(file_paths)
@@ -96,7 +89,7 @@ def address_problems(networks: Mapping[str, str]) -> list[Problem]:
         try:
             address = ipaddress.ip_interface(given).ip
         except ValueError:
-            continue  # another check reports the wrong form
+            continue  # another check reports the invalid syntax
         family = socket.AF_INET if address.version == 4 else socket.AF_INET6
         with socket.socket(family, socket.SOCK_DGRAM) as probe:
             try:
@@ -143,11 +136,11 @@ def chosen_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict[
 
 
 def found(file_paths: FilePaths, installation: NodeInstallation) -> None:
-    """Make this machine a node by writing all its files. Raises Refused if the files cannot be written.
+    """Make this machine a node by writing all its files. Raises Refused if they cannot be written.
 
-    The state folder may be a mount point. So the files are prepared inside the state folder and moved one by one. The
-    identity file is moved last, because a machine is a node when its identity file exists. The staging folder shows
-    which files an interrupted attempt left.
+    The state directory may be a mount point, so the files are staged inside it and moved one by one. The identity file
+    moves last, because it makes the machine a node. The staging directory shows which files an interrupted attempt has
+    left.
     """
     staging = staging_folder(file_paths)
     try:
@@ -170,7 +163,7 @@ def found(file_paths: FilePaths, installation: NodeInstallation) -> None:
 
 
 def _move_identity(staged: Path, file_paths: FilePaths) -> None:
-    """Move the identity file into place. If the disk does not confirm the move, undo it."""
+    """Move the identity file into place, and undo that if the fsync fails."""
     try:
         staged.rename(file_paths.identity)
         flush_folder(file_paths.state)
@@ -181,10 +174,7 @@ def _move_identity(staged: Path, file_paths: FilePaths) -> None:
 
 
 def staging_folder(file_paths: FilePaths) -> Path:
-    """Return the staging folder, in which the files of a new node are prepared.
-
-    The staging folder is on the same file system as the state folder, and only this module uses it.
-    """
+    """Return the directory in which a new node's files are staged, on the same file system as the state."""
     return file_paths.state / ".installing"
 
 
@@ -202,7 +192,7 @@ def _undo(file_paths: FilePaths) -> None:
         if path.is_dir():
             shutil.rmtree(path, ignore_errors=True)
         else:
-            with contextlib.suppress(OSError):  # the disk accepts no changes any more; nobody reads the remaining files
+            with contextlib.suppress(OSError):  # the disk accepts no more writes; nobody reads the remaining files
                 path.unlink()
 
 

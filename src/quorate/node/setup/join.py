@@ -1,8 +1,8 @@
-"""Join an existing cluster with a token that is valid once (`node join`).
+"""Join an existing cluster with a single-use token (`node join`).
 
-`control.nodes.join` is the part that runs in the cluster and checks the request. This machine keeps its new key in a
-separate folder until the cluster has answered. If the answer is lost, the user repeats the same command, and the
-machine sends the same key. The cluster recognises the key, and gives the machine the same node number again.
+`control.nodes.join` checks the request in the cluster. This machine keeps its new key in a separate directory until the
+cluster has responded. If the response is lost, the user repeats the command and the machine sends the same key. The
+cluster recognizes it and assigns the same node number again.
 """
 
 from __future__ import annotations
@@ -44,10 +44,9 @@ class SetupOptions(LocalValue):
 
 
 Enrol = Callable[[JoinToken, EnrolmentRequest], EnrolmentAnswer]
-"""A function that sends the request to join to the cluster, and returns the answer.
+"""A function that sends the join request to the cluster and returns the response.
 
-The function raises Refused if the cluster refuses the request. After any other error, it is safe to repeat the request.
-"""
+It raises Refused if the cluster rejects the request. After any other error, the request is safe to retry."""
 
 
 def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> EnrolmentAnswer:
@@ -118,7 +117,7 @@ def read_token(token_text: str, problems: list[Problem]) -> JoinToken | None:
 
 
 def load_or_make_key(folder: Path) -> bytes:
-    """Return the key of an earlier attempt to join whose answer was lost. If there is none, return a new key."""
+    """Return the key of an earlier join attempt whose response was lost, or else generate and save a new one."""
     path = folder / key_names.NODE_KEY
     with contextlib.suppress(OSError):
         kept = path.read_bytes()

@@ -1,7 +1,7 @@
-"""Make this machine a witness host of a cluster, with a token that is valid once (`witness join`).
+"""Make this machine a witness host of a cluster, with a single-use token (`witness join`).
 
-`control.nodes.join_witness` is the part that runs in the cluster and checks the request. This machine keeps its new key
-in a separate folder until the cluster has answered, so that the user can repeat the same command.
+`control.nodes.join_witness` checks the request in the cluster. This machine keeps its new key in a separate directory
+until the cluster has responded, so that the user can repeat the command.
 """
 
 from __future__ import annotations
@@ -30,10 +30,7 @@ from quorate.node.witness.files import WitnessFolder, witness_records, witness_r
 from quorate.wire.join_token import JoinToken
 
 FIRST_PORT: Final = 7422
-"""The port at which a witness host talks to the database members of its first cluster.
-
-For each further cluster, the witness host uses the next two ports.
-"""
+"""The etcd peer port for a witness host's first cluster. Each further cluster uses the next two ports."""
 
 _CLUSTER_ID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
@@ -82,10 +79,9 @@ def join_as_witness(
 
 
 def _form_problems(answer: WitnessAnswer) -> list[Problem]:
-    """Return a problem if the answer to the request to join cannot come from a cluster.
+    """Return a problem if the join response is not valid for any cluster.
 
-    The check is necessary because the cluster's id becomes the name of a folder on this machine, and the cluster's name
-    is printed and logged.
+    The cluster's ID becomes a directory name on this machine, and its name is printed and logged.
     """
     good = _CLUSTER_ID.fullmatch(answer.cluster_id) and answer.profile in PROFILES
     if good and not name_problems(answer.cluster_name, "cluster_name"):
@@ -120,7 +116,7 @@ def _install(file_paths: FilePaths, request: WitnessRequest, answer: WitnessAnsw
         nodes=answer.nodes,
         key_progress=answer.key_progress,
     )
-    folder.write_record(record)  # last, because only a folder with a record counts
+    folder.write_record(record)  # last, because only a directory with a record counts
     return record
 
 

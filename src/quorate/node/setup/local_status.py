@@ -1,6 +1,6 @@
-"""Return the state of this machine without asking a cluster (behaviours 02 §1.4, §5.4).
+"""Determine this machine's state without contacting a cluster (behaviours 02 §1.4, §5.4).
 
-The module also removes a machine from its cluster by force: it renames the state folder.
+This module also removes a machine from its cluster by force, by archiving the state directory.
 """
 
 from __future__ import annotations
@@ -47,13 +47,13 @@ class LocalState(Value, frozen=True, kw_only=True):
     node: str = ""
     number: int = 0
     archived_states: tuple[str, ...] = ()
-    """The renamed state folders from the time when this machine was a node before."""
+    """The state directories archived from this machine's earlier memberships."""
     problems: tuple[Problem, ...] = ()
-    """The problems with damaged or missing files, and the blocked units of a former cluster."""
+    """Problems with corrupt or missing files, and the blocked units of a previous cluster."""
 
 
 def local_state(file_paths: FilePaths) -> LocalState:
-    """Return the state of this machine. The function never raises Refused; it returns the problems instead."""
+    """Return this machine's state. Problems are part of the result, and never raised."""
     problems: list[Problem] = []
     cluster, node, number = "", "", 0
     try:
@@ -84,7 +84,7 @@ def local_state(file_paths: FilePaths) -> LocalState:
 
 
 def blocked_unit_warnings(file_paths: FilePaths) -> list[Problem]:
-    """Return a warning for each systemd unit of a former cluster that this machine does not start."""
+    """Return a warning for each systemd unit of a previous cluster that stays blocked on this machine."""
     blocked = blocked_units() if file_paths.is_machine else {}
     return [warning("unit_stays_blocked", where="machine", unit=unit, file=str(path)) for unit, path in blocked.items()]
 
@@ -94,13 +94,13 @@ def _missing(file_paths: FilePaths) -> Problem | None:
     try:
         return missing_etcd(load(file_paths.settings).etcd)
     except Refused:
-        return None  # wrong settings do not mean that software is missing
+        return None  # invalid settings do not mean that software is missing
 
 
 def clean_up(file_paths: FilePaths, *, force: bool) -> Path | None:
-    """Rename the state folder of this machine and return its new path. Return None if the machine has no state.
+    """Archive this machine's state directory and return its new path, or None if there is no state.
 
-    Nothing is ever deleted. Raises Refused if the node runs, if `force` is missing, or if the folder cannot be renamed.
+    Nothing is deleted. Raises Refused if the node is running, if `force` is not set, or if the rename fails.
     """
     where = str(file_paths.state)
     if is_locked(file_paths.sentinel_lock):

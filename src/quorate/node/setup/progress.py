@@ -15,13 +15,13 @@ class SetupProgress(Value, frozen=True, kw_only=True):
 
     phase: Phase
     type: Literal["start", "continue", "end"]
-    """Whether the phase has begun, goes on or has ended."""
+    """Whether the phase starts, continues or ends."""
     severity: Literal["info", "error"]
     """*error* if the phase has found something that prevents the command."""
     percent: int
     """How much of the whole command is done."""
     object: str
-    """The name of the node, network or cluster that the phase deals with."""
+    """The name of the node, network or cluster that the phase works on."""
 
 
 Report = Callable[[SetupProgress], None]
@@ -37,12 +37,12 @@ class ProgressReports:
         self._percent = 0
 
     def start(self, phase: Phase, about: str) -> None:
-        """Report that a phase begins. `about` is the object that the phase deals with."""
+        """Report that a phase starts to work on the object `about`."""
         self._phase, self._object = phase, about
         self._send("start", about)
 
     def go_on(self, about: str, percent: int) -> None:
-        """Report that the phase deals with another object now."""
+        """Report that the phase has moved on to another object."""
         self._percent = percent
         self._send("continue", about)
 

@@ -1,1 +1,1 @@
-"""Code for background tasks of the service, for example backups, checkpoints, fencing and incidents."""
+"""The daemon's background tasks, such as backups, checkpoints, fencing and incidents."""

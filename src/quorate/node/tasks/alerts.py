@@ -1,10 +1,10 @@
-"""Record alerts and send them, while this node is the coordinator (decision 0195).
+"""Record and send alerts while this node is the coordinator (decision 0195).
 
-`core.alerts` decides what is an alert and who gets it. A message is sent after its alert was recorded. Afterwards, the
-record gets the result. If this node is lost in between, the next coordinator sends the same message again.
+`core.alerts` decides what is an alert and who gets it. A message is sent after its alert was recorded, and the result
+is then added to the record. If this node is lost in between, the next coordinator sends the message again.
 
-Each receiver gets its messages one after another, and no receiver waits for another one. No other part of the service
-waits for this module.
+Each receiver gets its messages in order, and independently of the others. Nothing else in the daemon waits for this
+module.
 """
 
 from __future__ import annotations
@@ -32,17 +32,17 @@ from quorate.runtime.threads import in_thread
 
 TICK_S: Final = 2.0
 QUIET_S: Final = 30.0
-"""How often the problems are read if the database does not change (seconds). Some problems come with time alone."""
+"""Seconds between reads of the problems while the store does not change. Some problems arise with time alone."""
 SHARE: Final = 0.02
-"""The share of its time that this task may spend on reading the problems, but no pause is longer than `QUIET_S`."""
+"""The fraction of its time that this task may spend reading problems. No pause is longer than `QUIET_S`."""
 REPLICA_S: Final = 0.3
-"""The replica has a new alert after this time (seconds)."""
+"""Seconds until the cache has a newly written alert."""
 
 _Message = tuple[Alert, AlertReceiver, Phase]
 
 
 class _Result(LocalValue):
-    """What became of a message. `problem` says why it failed, or is empty."""
+    """The delivery result of a message. `problem` says why it failed, or is empty."""
 
     alert: str
     receiver: str
@@ -52,9 +52,9 @@ class _Result(LocalValue):
 
 
 class AlertTask:
-    """Turns the problems of the cluster and its incidents into messages.
+    """Turns the cluster's problems and incidents into messages.
 
-    `read_problems` returns all present problems of the cluster, and may raise any Exception.
+    `read_problems` returns the cluster's current problems, and may raise any Exception.
     """
 
     def __init__(
@@ -76,13 +76,13 @@ class AlertTask:
         self._results = list[_Result]()
         """The results of messages that are not recorded yet."""
         self._recorded_revision = 0
-        """The revision with the newest results. Until the replica has it, messages that were sent still seem due."""
+        """The revision with the newest results. Until the cache has it, sent messages still seem due."""
         self.cannot_record = False
-        """True from a failed search for alerts, or a failed write of one, until the next attempt that succeeds."""
+        """True after detecting or writing alerts has failed, until the next successful attempt."""
 
     async def run(self) -> None:
-        """Look for new alerts, and send messages. Never returns. If it is cancelled, no message is sent any more."""
-        self._busy.clear()  # after an error of this task, no message is under way
+        """Detect new alerts and send their messages. Never returns. Cancellation also cancels the deliveries."""
+        self._busy.clear()  # after an error of this task, no delivery is in progress
         async with asyncio.TaskGroup() as deliveries:
             while True:
                 await asyncio.sleep(TICK_S)
@@ -133,7 +133,7 @@ class AlertTask:
         return bool(found)
 
     def send_due(self, deliveries: asyncio.TaskGroup) -> None:
-        """Begin to send all messages that are due, with one task for each receiver that is not busy."""
+        """Start sending all due messages, with one task for each receiver that is not busy."""
         if self._view.position.revision < self._recorded_revision:
             return
         waiting = self._busy | {result.receiver for result in self._results}
@@ -159,7 +159,7 @@ class AlertTask:
             self._busy.remove(name)
 
     async def record_results(self) -> None:
-        """Record who was told, and who was not. Raises StoreError."""
+        """Record which receivers were notified, and which were not. Raises StoreError."""
         for own in dict.fromkeys(result.alert for result in self._results):
             results = [result for result in self._results if result.alert == own]
             if (known := self._view.alerts.get(own)) is not None:
@@ -187,7 +187,7 @@ class AlertTask:
 
 
 async def deliver(sender: AlertSender, secret_keys: SecretKeys, receiver: AlertReceiver, message: AlertMessage) -> str:
-    """Send one message. Log and return why that failed, or return an empty text."""
+    """Send one message. Log and return why that failed, or return ""."""
     try:
         secrets = await in_thread(decrypt_secrets, receiver, secret_keys) if receiver.secrets else {}
         why = await sender.send(receiver, secrets, message)
@@ -201,12 +201,12 @@ async def deliver(sender: AlertSender, secret_keys: SecretKeys, receiver: AlertR
 
 
 def cluster_name(context: NodeContext) -> str:
-    """Return the name of the cluster, also before the cluster database has answered."""
+    """Return the cluster's name, even before the store has been read."""
     return (context.view.cluster.record if context.view.cluster is not None else context.replica.cluster).name
 
 
 def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
-    """Return the message that tells a receiver about an alert."""
+    """Build the message that notifies a receiver of an alert."""
     has_ended = phase == "ended"
     what = alert.what if has_ended else alert.whole_text
     words = f"ended: {what}" if has_ended else f"{alert.severity}: {what}"

@@ -1,7 +1,7 @@
-"""Record how long groups do not work, as coordinator (decision 0188).
+"""Record the downtime of groups, on the coordinator (decision 0188).
 
-Every node follows the interruptions, and only the coordinator writes them. All writes are guarded by the coordinator's
-record, so a coordinator needs to read the records only once. If a write fails, it reads them again.
+Every node tracks the interruptions, but only the coordinator writes them. All writes are guarded by the coordinator's
+record, so it needs to read the records only once, and again after a failed write.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ BATCH: Final = 200
 
 
 class AvailabilityTask:
-    """Follows the interruptions of all groups, and records them while this node is the coordinator."""
+    """Tracks the interruptions of all groups, and records them while this node is the coordinator."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context, self._view = context, context.view
@@ -40,7 +40,7 @@ class AvailabilityTask:
         self._last = LastCoordinator(at_s=0.0)
 
     def changed(self, changed: Collection[str] | None) -> None:
-        """Follow a change of the replica. `changed` is None if everything may have changed."""
+        """Process a change of the cache. `changed` is None if everything may have changed."""
         self.recorder.update(self._view, changed, self._context.wall_time_s())
 
     async def run(self) -> None:
@@ -81,7 +81,7 @@ class AvailabilityTask:
         self._known = {group: record for group, record in (self._known | made).items() if record is not None}
 
     async def _read(self, wall_s: float) -> None:
-        """Read all records, and find out how long the cluster had no coordinator."""
+        """Read all records, and determine how long the cluster had no coordinator."""
         snapshot = await self._context.store.read(
             keys=(keys.LAST_COORDINATOR,), prefixes=(keys.AVAILABILITY,), timeout_s=READ_LIMIT_S
         )

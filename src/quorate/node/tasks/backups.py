@@ -1,14 +1,13 @@
-"""Make scheduled backups on the coordinator (decision 0074).
+"""Take scheduled backups on the coordinator (decision 0074).
 
-`core.backup_schedule` decides when a backup is due, and `control.backup` decides what a backup contains.
+`core.backup_schedule` decides when a backup is due, and `control.backup` decides what it contains.
 
-One record in the database has the result of the latest scheduled backup. The write of this record is guarded by the
-former result and by the coordinator's record. So if two nodes both believe that they are the coordinator, only one of
-them writes the result. The backup file is written before the record, so a record that reports a backup always names a
-complete file.
+One record in the store has the result of the latest scheduled backup. Its write is guarded by the previous result and
+by the coordinator's record, so if two nodes both believe that they coordinate, only one writes it. The file is written
+first, so a recorded backup always names a complete file.
 
-A full database accepts no record. In this case, the coordinator remembers the result and tries to write the record
-again. Without that, it would make a new backup at every check, and so delete all older backups.
+A full store accepts no record. The coordinator then remembers the result and retries the write. Otherwise it would take
+a new backup at every check, and so delete all older ones.
 """
 
 from __future__ import annotations
@@ -37,9 +36,9 @@ DISK_LIMIT_S: Final = 60.0
 
 
 class BackupTask:
-    """Makes the scheduled backups of the cluster while this node is the coordinator.
+    """Takes the cluster's scheduled backups while this node is the coordinator.
 
-    `take` makes the archive of a backup, and may raise any Exception.
+    `take` creates a backup's archive, and may raise any Exception.
     """
 
     def __init__(self, context: NodeContext, take: Callable[[], Awaitable[BackupArchive]]) -> None:
@@ -49,10 +48,10 @@ class BackupTask:
         self._take = take
         self._disk = DiskWork("the folder of scheduled backups", DISK_LIMIT_S)
         self._last: tuple[Known[BackupStatus] | None, BackupStatus] | None = None
-        """The result of the last backup of this node, and the record in the database that this result replaces."""
+        """The result of this node's last backup, and the stored record that it replaces."""
 
     async def run(self) -> None:
-        """Check every few seconds if a scheduled backup is due, and make it."""
+        """Check every few seconds whether a scheduled backup is due, and take it."""
         while True:
             await asyncio.sleep(CHECK_INTERVAL_S)
             try:
@@ -61,7 +60,7 @@ class BackupTask:
                 log.retry("backup", detail=f"the status of scheduled backups cannot be written: {problem}")
 
     async def check(self) -> None:
-        """Make a scheduled backup if one is due, and record its result. Raises StoreError."""
+        """Take a scheduled backup if one is due, and record its result. Raises StoreError."""
         known, coordinator = self._view.cluster, self._view.authority.coordinator
         if known is None or coordinator is None or not self._context.leads():
             return
@@ -118,5 +117,5 @@ class BackupTask:
 
 
 def _write(folder: Path, archive: BackupArchive) -> Path:
-    """Write the complete backup file, or nothing if that fails. Raises Refused."""
+    """Write the backup file atomically. Raises Refused."""
     return write_backup(folder / scheduled_name(archive.manifest), archive.manifest, archive.archive)

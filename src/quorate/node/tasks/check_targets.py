@@ -1,4 +1,4 @@
-"""Try the targets of a check on this node. A target that hangs or cannot be tried has failed."""
+"""Probe the targets of a check on this node. A target that hangs or cannot be probed has failed."""
 
 from __future__ import annotations
 
@@ -25,16 +25,16 @@ MOST_CHARACTERS: Final = 300
 
 
 class CheckTargets:
-    """Tries the targets of one check."""
+    """Probes the targets of one check."""
 
     def __init__(self, spec: CheckSpec) -> None:
         self._spec = spec
         self._limit_s = spec.timeout_ms / 1000
-        # A call on a dead mount cannot be ended. It keeps its thread, and no further call begins.
+        # A call on a dead mount cannot be cancelled. It keeps its thread, and no further call starts.
         self._threads = {text: DiskWork(text, 2 * self._limit_s) for text in spec.targets}
 
     async def try_once(self) -> str:
-        """Try all targets at the same time. Return an empty text as soon as one succeeds, otherwise their errors."""
+        """Probe all targets concurrently. Return "" as soon as one succeeds, otherwise their errors."""
         tasks = [start_task(self._problem(text), f"check {self._spec.name}") for text in self._spec.targets]
         try:
             for done in asyncio.as_completed(tasks):

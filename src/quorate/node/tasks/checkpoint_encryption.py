@@ -1,12 +1,11 @@
 """Encrypt the content of secret checkpoints before it is stored (CK-07).
 
-The content of other checkpoints is stored without encryption. The key for checkpoints is derived from the newest key
-for secrets, which only the nodes of the cluster have. Encrypted content can be opened only for the resource and
-checkpoint for which it was encrypted. After the shared keys were replaced, the content of a checkpoint has another
+Other checkpoints are stored unencrypted. The key is derived from the newest key for secrets, which only the cluster's
+nodes have. The ciphertext is bound to its resource and checkpoint. After a key replacement, the content has another
 digest, so the checkpoint is saved again.
 
-The module with the cipher (`adapters.sealing`) is loaded at the first secret checkpoint, because the module takes 10 MB
-of memory that most services never need.
+The cipher module (`adapters.sealing`) is imported for the first secret checkpoint, because it takes 10 MB that most
+daemons never need.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from quorate.ports.secret_keys import CannotOpen
 
 
 class CheckpointUnusable(Exception):
-    """Raised if the stored content of a checkpoint cannot be opened on this node."""
+    """The stored content of a checkpoint cannot be verified or decrypted on this node."""
 
 
 class CheckpointCipher:

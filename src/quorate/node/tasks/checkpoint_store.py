@@ -1,12 +1,11 @@
 """Store the content of checkpoints in the cluster database (decision 0076).
 
-Content that fits into one chunk is written in one transaction with the record of the checkpoint. Each checkpoint has
-two slots. Larger content is written chunk by chunk into the slot that is not in use. The record that names the valid
-slot is written last. So a reader gets either the complete former content or the complete new content.
+Content that fits into one chunk is written in one transaction with the checkpoint's record. Larger content is written
+chunk by chunk to the unused one of the checkpoint's two slots, and the record that names the valid slot is written
+last. So a reader gets either the complete previous content or the complete new content.
 
-Every write of a checkpoint is guarded by the owner's membership, the group's assignment, and the resource's
-specification. So a node that has lost a group saves no checkpoints of this group any more. Checkpoints of a deleted
-resource are not saved either.
+Every write is guarded by the owner's membership, the group's assignment, and the resource's spec. So no checkpoint is
+saved by a node that has lost the group, or for a deleted resource.
 """
 
 from __future__ import annotations
@@ -27,11 +26,11 @@ WRITE_LIMIT_S: Final = 5.0
 
 
 class StoredCheckpoint(LocalValue):
-    """Contains what the database has of one checkpoint: the record, its revision, and the content."""
+    """A checkpoint as read from the store: its record, the record's revision, and its content."""
 
     state: CheckpointState
     revision: int | None
-    """The revision of the checkpoint's record. None if the database has no such record."""
+    """The revision of the checkpoint's record, or None if there is no record."""
     content: bytes = b""
 
 
@@ -80,7 +79,7 @@ def owner_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ..
 
 
 class CheckpointWriter:
-    """Saves the content of checkpoints into the database, while this node owns the resource's group."""
+    """Saves the content of checkpoints to the store, while this node owns the resource's group."""
 
     def __init__(self, store: Store, view: ClusterView, node: int) -> None:
         self._store = store
@@ -122,9 +121,9 @@ class CheckpointWriter:
     async def record_problem(
         self, resource: str, own: str, former: Known[CheckpointState] | None, problem: str, needed_limit_kib: int
     ) -> Known[CheckpointState] | None:
-        """Record in the database why the files of a checkpoint are not saved, and which limit would be high enough.
+        """Record why a checkpoint's files are not saved, and which limit would suffice. Raises StoreError.
 
-        The content that was saved before stays in the database. Raises StoreError.
+        The previously saved content is kept.
         """
         before = former.record if former is not None else CheckpointState()
         return await self._note(

@@ -1,19 +1,17 @@
 """Save checkpoints while a resource is online, and restore them before it comes online (decision 0076).
 
-`CheckpointTask` works on the node that owns the resource, and has three duties:
+`CheckpointTask` runs on the resource's owner, and has three duties:
 
-- While a resource is online, its file trees are checked every `CHECK_INTERVAL_S`. A file tree that has changed is
-  saved.
-- Before a resource comes online, the command to its host waits until every file tree is restored. Immediately before
-  the command is sent, `is_command_valid` checks it again. So no command is sent after the assignment, the lease or the
-  incarnation has ended. While the command waits, the group counts as coming online, so no other part of the cluster
-  takes the group for stopped. If a resource restarts on its node, and its last changes could not be saved, nothing is
-  restored: the files on the node are the newest ones.
-- After a resource has ended, its file trees are saved once more. Meanwhile the host's report of the end is delayed for
-  at most `LAST_SAVE_LIMIT_S`. So the files that the resource wrote while it went offline are saved, too. During the
-  delay the resource counts as running, so it does not start on another node yet.
+- While a resource is online, its file trees are checked every `CHECK_INTERVAL_S`, and saved if they have changed.
+- Before a resource comes online, the command to its host waits until every file tree is restored. `is_command_valid`
+  rechecks the command just before it is sent, so none is sent after the assignment, lease or incarnation has ended.
+  While it waits, the group counts as coming online, so nothing takes it for stopped. If a resource restarts on the same
+  node and its last changes could not be saved, nothing is restored: the local files are the newest.
+- After a resource has stopped, its file trees are saved once more, to include what it wrote while going offline. The
+  host's report of the stop is delayed for at most `LAST_SAVE_LIMIT_S`. Meanwhile the resource counts as running, so it
+  does not start on another node yet.
 
-Files are read and written in threads. If a disk hangs, only the resources with checkpoints on this disk are affected.
+Files are read and written in threads. A hung disk affects only the resources with checkpoints on it.
 """
 
 from __future__ import annotations
@@ -44,13 +42,12 @@ CHECK_INTERVAL_S: Final = 1.0
 DISK_LIMIT_S: Final = 10.0
 LAST_SAVE_LIMIT_S: Final = 3.0
 READ_LIMIT_S: Final = 15.0
-"""Seconds for which this node tries to read a checkpoint from the database before it restores the files."""
+"""How long this node retries reading a checkpoint from the store before a restore."""
 RETRY_S: Final = 0.2
 BYTES_PER_S: Final = 100_000
-"""The average number of bytes a second that one changing file tree may add to the database.
+"""The average rate at which one changing file tree may write to the store.
 
-So a large file tree that often changes is saved seldom, and its history does not fill the database.
-"""
+So a large tree that changes often is saved rarely, and its history does not fill the store."""
 
 
 class _WatchedTree(MutableState):
@@ -67,7 +64,7 @@ class _WatchedTree(MutableState):
     state: Known[CheckpointState] | None = None
     not_before_s: float = 0.0
     is_unsaved: bool = False
-    """True if the last check found a change, and this change is not in the database."""
+    """True if the last check found a change that is not in the store."""
 
 
 class CheckpointTask:
@@ -162,8 +159,8 @@ class CheckpointTask:
             except StoreError:
                 if watched.token != command.token:
                     raise
-                # The resource was online here under this same assignment. So the files on this node are the newest
-                # ones, even if the database cannot be read.
+                # The resource was online here under the same assignment. So the local files are the newest, even if the
+                # store cannot be read.
                 log.info("checkpoint", detail=f"{point.path} is not changed, because the database cannot be read")
                 return
             if watched.is_unsaved and watched.token == command.token and _same_content(watched.state, stored.state):
@@ -179,7 +176,7 @@ class CheckpointTask:
             watched.state = Known(stored.state, stored.revision) if stored.revision is not None else None
 
     async def _read(self, own: str, point: Checkpoint) -> StoredCheckpoint:
-        """Return a checkpoint from the database. If the database does not answer, try again for `READ_LIMIT_S`."""
+        """Read a checkpoint from the store, retrying for `READ_LIMIT_S` if it does not respond."""
         end_s = self._now() + READ_LIMIT_S
         while True:
             try:
@@ -192,7 +189,7 @@ class CheckpointTask:
     # ---------------------------------------------------------------- while online, and just after
 
     async def save_last_changes(self, spec: ResourceSpec) -> None:
-        """Save the last changes of a resource that has just ended. Give up after `LAST_SAVE_LIMIT_S`."""
+        """Save the last changes of a resource that has just stopped. Give up after `LAST_SAVE_LIMIT_S`."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(LAST_SAVE_LIMIT_S):
                 for point in spec.checkpoints:
@@ -252,7 +249,7 @@ class CheckpointTask:
         return saved is not None
 
     async def _former(self, resource: str, point: Checkpoint, watched: _WatchedTree) -> Known[CheckpointState] | None:
-        """Return the newest known record of a checkpoint: the one that this node wrote, or the one in the replica."""
+        """Return a checkpoint's newest known record: the one that this node wrote, or the one in the cache."""
         seen = self._view.checkpoints.get((resource, point.id))
         if watched.state is None or (seen is not None and seen.revision > watched.state.revision):
             return seen
@@ -272,5 +269,5 @@ class CheckpointTask:
 
 
 def _same_content(known: Known[CheckpointState] | None, stored: CheckpointState) -> bool:
-    """Return True if the database still has the content that this node last saw there."""
+    """Return True if the store still has the content that this node last saw there."""
     return stored.digest == (known.record.digest if known is not None else "")

@@ -1,4 +1,4 @@
-"""Run every check on this node again and again, and report the results (decision 0252)."""
+"""Run every check periodically on this node, and report the results (decision 0252)."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from quorate.node.tasks.reports import Wake
 from quorate.ports.store import StoreError
 
 CLEAN_UP_S: Final = 60.0
-"""The longest pause before this node tries again to delete its results about deleted checks."""
+"""The maximum pause before this node retries deleting its results of deleted checks."""
 
 
 class CheckTask:
@@ -29,17 +29,17 @@ class CheckTask:
         self._context = context
         self._wake = Wake((keys.SPEC_CHECK, keys.MEMBER), CLEAN_UP_S)
         self._judges: dict[CheckJudge, asyncio.Event] = {}
-        """The checks that run, each with the event that ends its pause."""
+        """The running checks, each with the event that triggers it early."""
 
     def changed(self, batch: WatchBatch | None) -> None:
-        """Handle a change of the database. `batch` is None if everything may have changed."""
+        """Handle a store change. `batch` is None if everything may have changed."""
         self._wake.changed(batch)
         for judge, asked in self._judges.items():
             if judge.is_asked():
                 asked.set()
 
     async def run(self) -> None:
-        """Start and end the task of each check when the checks change. Never returns."""
+        """Start and cancel the task of each check as the checks change. Never returns."""
         view, node = self._context.view, self._context.node
         running: dict[tuple[str, int, str], asyncio.Task[None]] = {}
         async with asyncio.TaskGroup() as tasks:
@@ -77,7 +77,7 @@ class CheckTask:
             del self._judges[judge]
 
     async def _write(self, name: str, spec: Known[CheckSpec] | None, result: CheckReport | None) -> None:
-        """Write a result, or delete it. If that fails, the result is still news after the next try."""
+        """Write or delete a result. If that fails, the result is reported again after the next run of the check."""
         node, own = self._context.node, name.casefold()
         member, key = self._context.view.authority.members.get(node), keys.fact_check(node, own)
         if member is None:

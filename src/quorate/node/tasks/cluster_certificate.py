@@ -1,7 +1,7 @@
-"""Keep the certificate of the cluster's own address up to date, and use it on this node (decision 0174).
+"""Keep the certificate of the cluster's virtual IP up to date, and use it on this node (decision 0174).
 
-The coordinator makes the certificate. Every node writes the certificate and its private key into two
-files, and listens at the address.
+The coordinator issues the certificate. Every node writes it and its private key to two files, and listens on the
+address.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ SET_BY: Final = "cluster"
 
 
 class ClusterCertificateTask:
-    """Makes the certificate while this node is the coordinator, and uses the present one.
+    """Issues the certificate while this node is the coordinator, and installs the current one.
 
-    `use` gets the cluster's addresses when the files have the present certificate.
+    `use` is called with the cluster's addresses once the files have the current certificate.
     """
 
     def __init__(self, context: NodeContext, secret_keys: SecretKeys, use: Callable[[tuple[str, ...]], None]) -> None:
@@ -55,7 +55,7 @@ class ClusterCertificateTask:
                 )
 
     async def check(self) -> None:
-        """Make a certificate if one is needed, and use the present one. Raises StoreError, CannotOpen and OSError."""
+        """Issue a certificate if needed, and install the current one. Raises StoreError, CannotOpen and OSError."""
         view, coordinator = self._context.view, self._context.view.authority.coordinator
         is_due = self._context.leads() and needs_new_certificate(view, self._context.wall_time_s())
         if coordinator is not None and is_due:
@@ -73,7 +73,7 @@ class ClusterCertificateTask:
         self._use(addresses)
 
     async def _make(self, coordinator_revision: int) -> None:
-        """Make a certificate with a new private key, and write it into the database."""
+        """Issue a certificate with a new private key, and write it to the store."""
         view, folder = self._context.view, self._context.file_paths.pki
         signing = await in_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
         certificate, key = await in_thread(signing.sign_for_cluster, folder, certificate_names(view))

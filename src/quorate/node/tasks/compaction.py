@@ -1,12 +1,10 @@
-"""Keep the database small: delete old history, return free space, and report alarms (design §3).
+"""Keep the store small: compact old history, defragment, and report alarms (design §3).
 
-Only the coordinator deletes the history of the database, and only the part that is older than `KEEP_S`. So a watch that
-broke off can go on from the same revision for `KEEP_S`. A node whose watch broke off earlier must read the whole
-database again.
+Only the coordinator compacts, and only history older than `KEEP_S`. So a broken watch can resume from its revision for
+`KEEP_S`. After that, the node must read the whole store again.
 
-Each node defragments the file of its own member. A member does not answer while it is being defragmented. So the nodes
-do not defragment in the same minute, and the leader of etcd is left out. A full database accepts no changes, so in this
-case every node defragments its file at once.
+Each node defragments its own etcd member, which does not respond meanwhile. So the nodes take turns by minute, and
+etcd's leader is skipped. A full store accepts no writes, so in that case every node defragments immediately.
 """
 
 from __future__ import annotations
@@ -32,11 +30,11 @@ KEEP_S: Final = 600.0
 WASTE_LIMIT_BYTES: Final = 64 * 1024**2
 NODES_LIMIT: Final = 64
 FREE_PART: Final = 0.9
-"""The alarm that the database is full is withdrawn if each member's file is smaller than this part of the quota."""
+"""The NOSPACE alarm is cleared if each member's file is smaller than this fraction of the quota."""
 
 
 class RevisionHistory:
-    """Decides which revisions of the database are old enough to be deleted."""
+    """Decides which revisions of the store are old enough to be compacted."""
 
     def __init__(self, keep_s: float = KEEP_S) -> None:
         self._keep_s = keep_s
@@ -44,15 +42,12 @@ class RevisionHistory:
         self._forgotten = 0
 
     def seen(self, revision: int, now: float) -> None:
-        """Note that the database has reached this revision."""
+        """Record that the store has reached this revision."""
         if not self._seen or revision > self._seen[-1][1]:
             self._seen.append((now, revision))
 
     def due(self, now: float) -> int | None:
-        """Return the revision up to which history may be deleted now. Return None if there is nothing new to delete.
-
-        The returned revision is the newest one that the database had reached `keep_s` ago.
-        """
+        """Return the revision that the store had reached `keep_s` ago, or None if there is nothing new to compact."""
         found = None
         while self._seen and now - self._seen[0][0] >= self._keep_s:
             found = self._seen.popleft()[1]
@@ -63,19 +58,19 @@ class RevisionHistory:
 
 
 def needs_defragmentation(status: Status, *, full: bool = False) -> bool:
-    """Return True if more than half of a large database file is unused.
+    """Return True if more than half of a large etcd data file is unused.
 
-    If the database is full, `WASTE_LIMIT_BYTES` of unused space are enough.
+    If the store is full, `WASTE_LIMIT_BYTES` of unused space is enough.
     """
     waste = status.dbSize - status.dbSizeInUse
     return waste > WASTE_LIMIT_BYTES and (full or 2 * waste > status.dbSize)
 
 
 def damaged_problem(name: str) -> Problem:
-    """Return the problem that reports damaged data of a database member.
+    """Return the problem for a corrupt etcd member.
 
-    No node can rebuild the member of the quorum resource. So an operator must remove the vote of the quorum resource,
-    and set the quorum resource again.
+    No node can rebuild the quorum resource's member. So an operator must remove the quorum resource's vote, and
+    configure it again.
     """
     if name == MEMBER_NAME:
         return error("quorum_member_corrupt")
@@ -83,13 +78,13 @@ def damaged_problem(name: str) -> Problem:
 
 
 class CompactionTask:
-    """Does this node's part of the work that keeps the database small."""
+    """Does this node's share of compaction and defragmentation."""
 
     def __init__(self, context: NodeContext, quota_bytes: int = QUOTA_BYTES) -> None:
         self._context = context
         self._etcd_client = context.etcd_client
         self.problems: tuple[Problem, ...] = ()
-        """The problems that the database members reported as alarms at the last check."""
+        """The problems from etcd's alarms at the last check."""
         self._store = EtcdStore(context.etcd_client)
         self._history = RevisionHistory()
         self._quota_bytes = quota_bytes
@@ -97,7 +92,7 @@ class CompactionTask:
         self._full = False
 
     async def run(self) -> None:
-        """Clean up the database once a minute."""
+        """Run the store's maintenance once a minute."""
         while True:
             await self._context.give_way()
             try:
@@ -107,7 +102,7 @@ class CompactionTask:
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def check(self, now: float) -> None:
-        """Delete history, return free space and read the alarms, if each is due. Raises EtcdError and StoreError."""
+        """Compact, defragment and read the alarms, if each is due. Raises EtcdError and StoreError."""
         self._checks += 1
         self._history.seen(self._context.view.position.revision, now)
         due = self._history.due(now)
@@ -154,7 +149,6 @@ class CompactionTask:
         self.problems = tuple(found)
 
     async def _answers(self, member: Member) -> bool:
-        """Return True if the given member of the database answers."""
         for endpoint in member.clientURLs:
             with contextlib.suppress(EtcdError):
                 await self._etcd_client.status(endpoint)

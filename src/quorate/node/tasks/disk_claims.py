@@ -1,8 +1,8 @@
 """Record which resource uses which disk, so that no disk is mounted by two resources (decision 0219).
 
 A resource claims the UUIDs of its disks before each start. It keeps them until it claims others or is deleted, because
-a resource that is shown as offline may still write on a silent node. All claims are one record, so that only one of two
-resources that start at the same time gets a disk.
+a resource that is shown as offline may still write on an unreachable node. All claims are one record, so only one of
+two resources that start concurrently gets a disk.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class DiskClaims(Value, frozen=True, kw_only=True):
 
 
 async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, str]) -> ProgramAnswer:
-    """Replace the claims of a resource, or refuse. `disks` has the UUID of each device. Raises StoreError, Damaged."""
+    """Replace a resource's claims, or refuse. `disks` maps devices to UUIDs. Raises StoreError and Damaged."""
     quorum = context.quorum_spec
     for device in disks if quorum.kind == "block_device" else ():
         if await in_thread(_is_same_device, device, quorum.path):
@@ -56,7 +56,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
             if (await context.store.commit((*guards, unchanged), [record], timeout_s=STORE_LIMIT_S)).succeeded:
                 return DONE
         except OutcomeUnknown:
-            continue  # the next read shows if the write was carried out
+            continue  # the next read shows whether the write was applied
         await asyncio.sleep(RETRY_S)
     return refusal(409, error("assignment_over"))
 
@@ -86,7 +86,7 @@ async def _read(store: Store) -> tuple[dict[str, str], Guard]:
 
 
 async def _names(store: Store, users: Mapping[str, str], name_of: Callable[[ResourceSpec], str]) -> dict[str, str]:
-    """Return the names of the users that still exist, by id. This node's replica could lack a new resource."""
+    """Return the names of the users that still exist, by ID. The cache could lack a new resource."""
     names = {}
     for user in set(users.values()):
         key = keys.SPEC_RESOURCE + user

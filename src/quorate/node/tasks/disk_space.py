@@ -25,7 +25,7 @@ from quorate.runtime.threads import in_thread
 CHECK_INTERVAL_S: Final = 10.0
 WARN_PERCENT: Final = 90
 CLEAR_PERCENT: Final = 88
-"""A warning ends only below this value, so that a disk at the limit does not cause one alert after the other."""
+"""The threshold below which a warning clears. The hysteresis keeps a disk at the limit from flapping."""
 ENOUGH_BYTES: Final = 5 << 30
 ENOUGH_INODES: Final = 100_000
 """With this much room, a large disk has no warning. A node never needs more."""
@@ -37,13 +37,13 @@ ANSWER_LIMIT_S: Final = 2.0
 def full_disks(
     folders: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = ENOUGH_BYTES
 ) -> tuple[FullDisk, ...]:
-    """Return the nearly full file systems of these folders, each with its first folder.
+    """Return the nearly full file systems of these directories, each with its first directory.
 
-    `warned` are the folders of the last result. The percentages are those of df(1).
+    `warned` are the directories of the last result. The percentages are those of df(1).
     """
     found, seen = [], set[int]()
     for folder in folders:
-        with contextlib.suppress(OSError):  # a node without a vote has no folder of the database
+        with contextlib.suppress(OSError):  # a node without a vote has no etcd directory
             device, disk = folder.stat().st_dev, os.statvfs(folder)
             space = _percent(disk.f_blocks - disk.f_bfree, disk.f_bavail, enough_bytes // (disk.f_frsize or 1))
             inodes = _percent(disk.f_files - disk.f_ffree, disk.f_favail, ENOUGH_INODES)
@@ -54,14 +54,14 @@ def full_disks(
 
 
 def _percent(used: int, free: int, enough: int) -> int:
-    """Return how many percent are used, or 0 if enough is free. btrfs does not count its inodes."""
+    """Return the percentage used, or 0 if enough is free. btrfs does not count its inodes."""
     return math.ceil(100 * used / (used + free)) if used and free < enough else 0
 
 
 def data_folders(specs: Iterable[ResourceSpec], types: TypeCatalogue) -> dict[Path, str]:
-    """Return the folders in which resources keep their data, each with the name of its resource.
+    """Return the data directories of resources, each with its resource's name.
 
-    Network file systems are left out: a question that waits for the server would prevent their unmount.
+    Network file systems are skipped: a call that waits for the server would block their unmount.
     """
     found = {}
     for spec in specs:
@@ -74,7 +74,7 @@ def data_folders(specs: Iterable[ResourceSpec], types: TypeCatalogue) -> dict[Pa
 
 
 class DiskSpaceTask:
-    """Watches the disks with this node's database, state, logs and sockets, and those with the data of its resources.
+    """Monitors the disks with this node's store, state, logs and sockets, and those with its resources' data.
 
     `types` returns the resource types. It is called only if the node has resources.
     """
@@ -85,7 +85,7 @@ class DiskSpaceTask:
         self.full: tuple[FullDisk, ...] = ()
 
     async def run(self) -> None:
-        """Look at the disks every `CHECK_INTERVAL_S`. Never returns."""
+        """Check the disks every `CHECK_INTERVAL_S`. Never returns."""
         paths = self._context.file_paths
         while True:
             found = await self._look((paths.state, paths.store, paths.log, paths.run), "", ENOUGH_BYTES)
@@ -107,7 +107,7 @@ class DiskSpaceTask:
         ]
 
     async def _look(self, folders: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
-        """Return the full disks of some folders. A disk that hangs keeps its last result, and only one thread."""
+        """Return the full disks of some directories. A hung disk keeps its last result, and blocks only one thread."""
         before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in folders]
         work = self._work.setdefault(folders, DiskWork(str(folders[0]), ANSWER_LIMIT_S))
         try:

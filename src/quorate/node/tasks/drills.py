@@ -1,8 +1,8 @@
-"""Lead drills as coordinator, and carry out those that concern this node (decision 0189).
+"""Run drills as coordinator, and inject the failures that concern this node (decision 0189).
 
-The coordinator checks that a drill is safe, begins it, watches the cluster, and records the result. If the coordinator
-is lost during a drill, the next one goes on from the record. The node of a drill notes in the record that it begins,
-before it causes the failure. So it never causes the same failure twice.
+The coordinator checks that a drill is safe, starts it, monitors the cluster, and records the result. If it is lost
+during a drill, the next coordinator resumes from the record. The drill's node marks the record before it injects the
+failure, so it never injects the same failure twice.
 """
 
 from __future__ import annotations
@@ -44,14 +44,14 @@ ISOLATION_RESERVE_S: Final = 5.0
 
 
 class DrillTask:
-    """Leads the drills of the cluster while this node is the coordinator, and carries out its own."""
+    """Runs the cluster's drills while this node is the coordinator, and injects this node's failures."""
 
     def __init__(self, context: NodeContext, recorder: InterruptionRecorder) -> None:
         self._context, self._view, self._recorder = context, context.view, recorder
         self._scheduled_at_s = 0.0
 
     async def run(self) -> None:
-        """Check every half second if a drill must begin or end."""
+        """Run `step` every half second. Never returns."""
         while True:
             await self._context.rest(CHECK_INTERVAL_S)
             try:
@@ -60,7 +60,7 @@ class DrillTask:
                 log.retry("drill", detail=f"the drill cannot be recorded now: {problem}")
 
     async def step(self) -> None:
-        """Do what is due. Raises StoreError."""
+        """Inject this node's failure if due. As coordinator, schedule, start or finish a drill. Raises StoreError."""
         drill = active_drill(self._view)
         if drill is not None and drill.state == "running" and drill.node == self._context.node:
             await self._carry_out(drill)
@@ -86,7 +86,7 @@ class DrillTask:
             self._context.send_to_sentinel(CarryOutDrill(drill.kind, drill.resource, round(1000 * duration_s)))
 
     async def _objections(self, drill: Drill, wall_s: float) -> str:
-        """Return why the drill may not begin now; empty if it may."""
+        """Return why the drill must not start now, or "" if it may."""
         present = self._view.copy_with_writes(())
         found = await in_thread(objections, present, drill, decision_time_at(present, wall_s, {}))
         return "; ".join(problem.what for problem in found)
@@ -100,7 +100,7 @@ class DrillTask:
             return
         member = self._view.authority.members.get(drill.node)
         if member is None:
-            return  # the node was evicted meanwhile, which the next step objects to
+            return  # the node was evicted meanwhile, so the next step refuses the drill
         begun = replace(drill, state="running", began_s=wall_s, incarnation=member.record.incarnation)
         intent = drained(self._view.node_intent(drill.node), drill, wall_s) if drill.kind == "drain" else None
         if await self._write(known, begun, intent):

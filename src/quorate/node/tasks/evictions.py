@@ -1,7 +1,7 @@
-"""Remove evicted nodes from the database, as coordinator. `core.membership.eviction_steps` decides each step.
+"""Remove evicted nodes from the store, on the coordinator. `core.membership.eviction_steps` decides each step.
 
-This module also removes members of etcd that belong to no node any more. The vote of an evicted node is removed by
-`node.etcd.voters`. As long as no node is evicted, this module sends no requests to the database.
+This module also removes etcd members that no longer belong to a node. `node.etcd.voters` removes an evicted node's
+vote. While no node is evicted, this module sends no requests to the store.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ The evicted node may have added this member at the last moment.
 
 
 class EvictionTask:
-    """Carries out evictions while this node is the coordinator."""
+    """Executes evictions while this node is the coordinator."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -67,8 +67,8 @@ class EvictionTask:
         url = known.record.peer_url
         mine = next((member.id for member in members if url in member.peerURLs), None)
         facts = await self._store.read(prefixes=[f"{keys.FACT}{node}/"])
-        at = self._context.wall_time()  # for people
-        at_s = self._context.wall_time_s()  # for the delay of a next join
+        at = self._context.wall_time()  # for display
+        at_s = self._context.wall_time_s()  # for the rejoin delay
         step = next_eviction_step(self._view, node, mine, [item.key for item in facts.items], at, at_s)
         match step:
             case EvictionWait(why=why):
@@ -81,7 +81,7 @@ class EvictionTask:
                     log.info("eviction", detail=f"{with_kind(known.record.name)} was evicted")
 
     async def _sweep(self, members: tuple[Member, ...]) -> None:
-        """Remove members of evicted nodes that their own services added at the last moment."""
+        """Remove etcd members that evicted nodes added at the last moment."""
         listed = {known.record.peer_url for known in self._view.nodes.values()}
         evicted = {known.record.peer for known in self._view.evicted.values()} - listed - {""}
         for member in members:

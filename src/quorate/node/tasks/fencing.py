@@ -1,11 +1,11 @@
 """Call fence agents for suspected nodes, and record that these nodes are off (decision 0061).
 
-`core.fencing` decides which nodes to fence. During the fencing, `core.authority.failure_detection` waits until the
-node's lease is certainly over (rule 7). A suspected node is declared down when there is proof that it is off, or when
-this wait is over.
+`core.fencing` decides which nodes to fence. Meanwhile `core.authority.failure_detection` waits until the node's lease
+has certainly expired (rule 7). A suspected node is declared down when there is proof that it is off, or when that wait
+is over.
 
-Before each call of a fence agent, the suspicion is read from the database again, so a node that came back is left
-alone. If the database cannot be read, no node is fenced. No other part of the service waits for this module.
+Before each call of a fence agent, the suspicion is read from the store again, so a node that came back is left alone.
+If the store cannot be read, no node is fenced. Nothing else in the daemon waits for this module.
 """
 
 from __future__ import annotations
@@ -46,12 +46,11 @@ from quorate.runtime.threads import in_thread
 RETRY_S: Final = 30.0
 """Seconds between attempts to fence a node that is already down, if groups wait for the proof that it is off."""
 ENDING_GRACE_S: Final = 25.0
-"""Seconds in which a node that is heard may finish ending its resources before it is fenced.
+"""How long a node that is still heard may finish stopping its resources before it is fenced.
 
-Most OCF agents ask for 20 s for their `stop`. Groups that need only the proof `lease` do not wait for this.
-"""
+Most OCF agents declare a `stop` timeout of 20 s. Groups that need only the proof `lease` do not wait for this."""
 MAX_WRITE_ATTEMPTS: Final = 5
-"""How many times the service tries to write the result of a fence device into the database."""
+"""How many times the daemon tries to write a fence device's result to the store."""
 
 
 class FencingTask:
@@ -73,9 +72,9 @@ class FencingTask:
         """Successful calls of fence agents that are not yet recorded in the fenced node's history."""
 
     async def run(self) -> None:
-        """At every step of the run loop, begin to fence the nodes that must be fenced now.
+        """After every step of the run loop, start fencing the nodes that are due.
 
-        If this task is cancelled, the fencing that it has begun is cancelled, too.
+        Cancelling this task also cancels the fencing in progress.
         """
         self._begun.clear()  # after an error of this task, all fencing begins again
         async with asyncio.TaskGroup() as tasks:
@@ -102,7 +101,7 @@ class FencingTask:
         )
 
     def _ends_by_itself(self, target: Target) -> bool:
-        """Return True if the heartbeats of the node say that it is ending its resources."""
+        """Return True if the node's heartbeats say that it is stopping its resources."""
         peer = (target.node, target.incarnation)
         return any(one.peer == peer and not (one.up or one.silent) for one in self._context.heard())
 
@@ -114,7 +113,7 @@ class FencingTask:
         )
 
     async def fence(self, target: Target) -> bool:
-        """Switch the node off. Return True if the fence devices of one level confirmed that it is off."""
+        """Fence the node. Return True if the fence devices of one level confirmed that it is off."""
         done = await self._try_levels(target)
         while self._unrecorded:
             await self._record_attempt(*self._unrecorded.pop(0))
@@ -157,10 +156,9 @@ class FencingTask:
         return True
 
     async def _must_still_be_fenced(self, target: Target) -> bool:
-        """Return True if the database still says what made the node a target.
+        """Return True if the store still says what made the node a target.
 
-        The replica is not enough. After a node has stood still, its replica is old, and it could fence another node
-        that came back long ago.
+        The cache is not enough: after a stall it is stale, and this node could fence one that came back long ago.
         """
         key = keys.member(target.node)
         try:

@@ -1,12 +1,10 @@
-"""Store the keys of programs, the values of resource types and the attributes of OCF agents in the database.
+"""Keep the keys of programs, the values of resource types and the attributes of OCF agents in the store.
 
 Every write is guarded by the owner's membership and the group's assignment. So a node that has lost the group can never
-write a key, no matter how late it writes.
+write a key, however late its write arrives. The one exception is a standby's agent: it can write its own node's
+attributes, guarded by that node's membership.
 
-There is one exception: the agent of a replica that stands by can write the attributes of its own node. Such a write is
-guarded by the membership of this node.
-
-Each of the three kinds has its own limits for size and rate, so that a program cannot use up those of the others.
+Each of the three kinds has its own size and rate limits, so that a program cannot use up the others'.
 """
 
 from __future__ import annotations
@@ -40,9 +38,9 @@ RETRY_S: Final = 0.05
 BYTES_PER_S: Final = 100_000
 """How many bytes a second a group may write on average. Each write counts all keys of the group."""
 WRITE_BYTES: Final = 5_000
-"""The bytes that count for a write of a group with few or small keys."""
+"""The minimum number of bytes that a write counts against the rate limit."""
 BURST_S: Final = 10.0
-"""After a pause, a group can write as much at once as in this many seconds on average."""
+"""The burst allowance: after a pause, a group can write this many seconds' worth of bytes at once."""
 
 _Writer = Literal["program", "type", "agent"]
 _STATUS: Final = {"group_key_changed": 412, "group_key_too_large": 413, "group_keys_full": 507}
@@ -50,7 +48,7 @@ _STATUS: Final = {"group_key_changed": 412, "group_key_too_large": 413, "group_k
 
 
 def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
-    """Return the guards under which a node may write while it does not own the group: it is up, as it believes.
+    """Return the guards for a write by a node that does not own the group: its membership is unchanged.
 
     Return None if this node is not up, or if the resource was deleted.
     """
@@ -63,7 +61,7 @@ def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, .
 
 
 class _Rate(MutableState):
-    """Limits how many bytes per second one writer can write."""
+    """The rate limiter of one writer, in bytes per second."""
 
     due_s: float = 0.0
 
@@ -83,7 +81,7 @@ class GroupKeys:
         self._rates: dict[tuple[_Writer, str], _Rate] = {}
 
     async def answer(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        """Answer a request for the keys of a group, or for the values of a resource. Raises StoreError and Damaged."""
+        """Handle a request for a group's keys or a resource's values. Raises StoreError and Damaged."""
         known = self._context.view.resources.get(resource)
         if known is None:
             return refusal(409, error("assignment_over"))
@@ -140,9 +138,9 @@ class GroupKeys:
     async def answer_attribute(
         self, resource: str, request: ProgramRequest, request_id: str, *, stands_by: bool = False
     ) -> ProgramAnswer:
-        """Answer the request of an OCF agent for a node attribute. Raises StoreError and Damaged.
+        """Handle an OCF agent's request for a node attribute. Raises StoreError and Damaged.
 
-        With `stands_by`, the agent runs a replica that is not primary. Then it can change only attributes of this node.
+        With `stands_by`, the agent runs a standby, and can change only this node's attributes.
         """
         view = self._context.view
         if not request.from_root:
@@ -175,7 +173,7 @@ class GroupKeys:
         )
 
     async def _read(self, key: str) -> tuple[GroupData, int | None]:
-        """Return the record with this database key, and its revision. None if there is no record."""
+        """Return the record with this store key, and its revision, which is None if there is no record."""
         snapshot = await self._context.store.read(keys=(key,), timeout_s=STORE_LIMIT_S)
         item = snapshot.get(key)
         return group_data_in(snapshot, key), item.mod_revision if item is not None else None
@@ -197,7 +195,7 @@ class GroupKeys:
             written = change(data)
             if isinstance(written, Problem):
                 return refusal(_STATUS.get(written.code, 400), written)
-            if written is data:  # the same request was carried out before
+            if written is data:  # the same request was already applied
                 return ProgramAnswer(status=204, version=str(data.writes[request_id]))
             record = encode(written)
             size_bytes = len(encode(written.attributes) if writer == "agent" else record)
@@ -209,10 +207,10 @@ class GroupKeys:
                     (*guards, unchanged), [Put(key, record)], timeout_s=STORE_LIMIT_S
                 )
             except OutcomeUnknown:
-                continue  # the next read shows if the write was carried out
+                continue  # the next read shows whether the write was applied
             if done.succeeded:
                 return ProgramAnswer(status=204, version=str(written.version))
-            await asyncio.sleep(RETRY_S)  # another program has written, or this node's copy of the database is late
+            await asyncio.sleep(RETRY_S)  # another program has written, or this node's cache lags
 
 
 def _value_answer(name: str, entry: StoredValue | None) -> ProgramAnswer:

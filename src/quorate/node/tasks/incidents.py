@@ -1,10 +1,11 @@
-"""Follow incidents and planned moves on every node, and write their records on the coordinator (promise 5).
+"""Track incidents and planned moves on every node, and write their records on the coordinator (promise 5).
 
-`core.incidents` decides what an incident is. Every node follows the same database, so each node finds the same
-incidents with the same ids. The node that is the coordinator when an incident ends records the incident in the
-database. If this coordinator is lost before the write, the next coordinator knows the same incident and records it.
-Each incident is recorded only once, because the write fails if its key already exists. Planned moves are recorded in
-the same way (`core.incidents.planned_moves`). No other part of the service waits for this module.
+`core.incidents` decides what an incident is. Every node watches the same store, so each finds the same incidents with
+the same IDs. Whichever node is the coordinator when an incident ends records it. If that node is lost before the write,
+the next coordinator knows the same incident and records it.
+
+Each incident is recorded only once, because the write fails if its key exists. Planned moves are recorded in the same
+way (`core.incidents.planned_moves`). Nothing else in the daemon waits for this module.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ V = TypeVar("V", bound=Value)
 
 
 class IncidentTask:
-    """Follows incidents and planned moves, and records them while this node is the coordinator."""
+    """Tracks incidents and planned moves, and records them while this node is the coordinator."""
 
     def __init__(self, context: NodeContext, now_s: Callable[[], float] = boot_time_s) -> None:
         self._context, self._now_s = context, now_s
@@ -45,13 +46,13 @@ class IncidentTask:
         self._has_work = asyncio.Event()
 
     def changed(self, changed: Collection[str] | None) -> None:
-        """Update the records after a change of the replica. `changed` is None if everything may have changed."""
+        """Update the records after a change of the cache. `changed` is None if everything may have changed."""
         self._update(changed)
         if self._is_busy():
             self._has_work.set()
 
     async def run(self) -> None:
-        """Record what has ended. Check once a second if more has ended."""
+        """Record finished incidents and moves, and check once a second while any is in progress."""
         while True:
             await self._has_work.wait()
             try:
@@ -76,7 +77,7 @@ class IncidentTask:
             self._moves.update(self._view, changed, self._now_s())
 
     async def write(self) -> None:
-        """Record what has ended, if this node is the coordinator. Raises StoreError."""
+        """Record finished incidents and moves, if this node is the coordinator. Raises StoreError."""
         for incident in tuple(self._recorder.ended.values()):
             made = replace(incident, recorded_by=self._context.node)
             if await self._write_record(keys.INCIDENT + incident.id, made, None, self._surplus_incidents()):

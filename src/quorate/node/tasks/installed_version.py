@@ -1,7 +1,7 @@
-"""Report that another version of Quorate is installed on this machine than this node runs.
+"""Report that the installed version of Quorate differs from the one that this node runs.
 
-The Debian package gives each version a folder of its own, and the link `current` beside these folders names the version
-that was installed last. An upgrade restarts no node. So the status of the cluster says which nodes must be restarted.
+The Debian package puts each version in its own directory, and the `current` symlink beside them names the last one
+installed. A package upgrade restarts no node, so the cluster's status says which nodes must be restarted.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ PAUSE_S: Final = 5.0
 
 
 def installed_version(running: Path) -> str:
-    """Return the version that starts next, if it is another one than that in the folder `running`.
+    """Return the version that starts next, if it differs from the one in the directory `running`.
 
-    Return an empty text if both are the same, or if Quorate was not installed from its package.
+    Return "" if they are the same, or if Quorate was not installed from its package.
     """
     try:
         version = (running.parent / "current").readlink().name

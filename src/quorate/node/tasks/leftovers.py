@@ -1,7 +1,7 @@
-"""Ask the OCF agents what is left on this node of resources that should not run here (decision 0208).
+"""Probe OCF agents for leftovers of resources that should not run on this node (decision 0208).
 
-Each agent is asked once after this node has joined, or after its resource was created. What the cluster has started
-here and never stopped is stopped now. Everything else is only reported, and checked again until it is gone.
+Each agent is probed once after this node has joined, or after its resource was created. What the cluster started here
+and never stopped is stopped now. Everything else is only reported, and rechecked until it is gone.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 30.0
-"""Seconds until an agent that has found something is asked again."""
+"""Seconds until an agent that has found something is probed again."""
 RETRY_S: Final = 1.0
 
 
 class LeftoverTask:
-    """Keeps `found` up to date, and calls `changed` after each change of it.
+    """Keeps `found` up to date, and calls `changed` whenever it changes.
 
-    `search` asks the agent of a resource, with the permission to stop it. It returns None if it cannot ask now.
+    `search` probes a resource's agent; its second argument permits a stop. It returns None if it cannot probe now.
     """
 
     def __init__(
@@ -40,10 +40,10 @@ class LeftoverTask:
         self.found: dict[str, str] = {}
         """What the agents have found, by the id of the resource."""
         self._asked: dict[tuple[str, str, bool], float] = {}
-        """When an agent was asked, by incarnation, resource, and the permission to stop it."""
+        """When an agent was probed, by incarnation, resource, and permission to stop."""
 
     async def run(self) -> None:
-        """Ask the agents whenever that is due. Never returns."""
+        """Probe the agents whenever that is due. Never returns."""
         while True:
             await self.wake.wait()
             if self._context.is_up() and not await self._search():
@@ -51,7 +51,7 @@ class LeftoverTask:
             await asyncio.sleep(RETRY_S)  # hundreds of groups can move at once, and a takeover comes first
 
     async def _search(self) -> bool:
-        """Ask each agent whose turn it is. Return False if one of them must be asked again soon."""
+        """Probe each agent that is due. Return False if one of them must be retried soon."""
         context, before, is_complete = self._context, dict(self.found), True
         noted = await in_thread(noted_resources, context.file_paths.start_notes)
 
@@ -63,7 +63,7 @@ class LeftoverTask:
             asked_s = self._asked.get(question)
             if asked_s is not None and (resource not in self.found or boot_time_s() < asked_s + CHECK_INTERVAL_S):
                 continue
-            if wanted().get(resource) != may_stop:  # the cluster has changed while another agent was asked
+            if wanted().get(resource) != may_stop:  # the cluster has changed while another agent was probed
                 continue
             found = await self._ask(resource, may_stop)
             is_complete = is_complete and found is not None
@@ -71,7 +71,7 @@ class LeftoverTask:
                 self.found[resource], self._asked[question] = found, boot_time_s()
             elif found is not None:
                 self.found.pop(resource, None)
-                self._asked.pop(question, None)  # a later start can leave a note again
+                self._asked.pop(question, None)  # a later start can leave a marker again
                 self._asked[context.membership.incarnation, resource, False] = boot_time_s()
         self.found = {resource: words for resource, words in self.found.items() if resource in due}
         self._asked = {one: when for one, when in self._asked.items() if one[1] in due}

@@ -1,7 +1,7 @@
 """Send an alert from this node if the cluster cannot record one (decision 0275).
 
-`core.local_alerts` decides. A failed disk can be the cause of the alert, so files are only touched between the rounds,
-with a short timeout, and messages use what is in memory.
+`core.local_alerts` makes the decisions. A failed disk can be the cause of the alert. So files are accessed only between
+rounds, with a short timeout, and messages use only what is in memory.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ _FILE_ERRORS: Final = (OSError, DiskNotResponding, Damaged)
 class LocalAlertTask:
     """Sends the alert `node_cannot_report`.
 
-    `causes` returns the problems that can explain it, the likeliest first.
-    `started_s` is the start of the sentinel, in seconds since boot.
+    `causes` returns the problems that can explain it, the likeliest first. `started_s` is the sentinel's start time, in
+    seconds since boot.
     """
 
     def __init__(
@@ -59,12 +59,12 @@ class LocalAlertTask:
         self._state = self._in_run = self._on_disk = LocalAlerts()
         self._run, self._disk = (DiskWork(str(one), DISK_TIMEOUT_S) for one in (self._paths.run, self._paths.state))
         self._copied: list[AlertReceiver] | None = None
-        """The receivers in the local copy of the cluster database; None if it was not needed yet."""
+        """The receivers in this node's store snapshot; None until they are needed."""
         self._keys, self._keys_read_for = b"", list[AlertReceiver]()
         self._sending = dict[str, asyncio.Task[None]]()
 
     async def run(self) -> None:
-        """Watch for trouble, and send messages. Never returns."""
+        """Check periodically whether ordinary alerts work, and send messages. Never returns."""
         await self.load()
         async with asyncio.TaskGroup() as deliveries:
             while True:
@@ -73,7 +73,7 @@ class LocalAlertTask:
                 await self.sync_files()
 
     def step(self, now_s: float, deliveries: asyncio.TaskGroup) -> None:
-        """Begin or end the alert, and start one delivery for each receiver that is due and not busy."""
+        """Raise or resolve the alert, and start a delivery to each receiver that is due and not busy."""
         if self._is_stopping():
             return
         context, wall_s, was_open = self._context, self._context.wall_time_s(), self._state.is_open
@@ -87,7 +87,7 @@ class LocalAlertTask:
         if self._state.is_open != was_open:
             log.warning("alert", detail=f"{'ended' if was_open else 'error'}: {self._state.alerts[-1].what}")
         self._sending = {name: task for name, task in self._sending.items() if not task.done()}
-        if not trouble and not self._sending:  # a "began" that is under way needs its "ended"
+        if not trouble and not self._sending:  # a "began" in flight still needs its "ended"
             self._state = self._state.pruned(self._receivers())
         for receiver in self._receivers():
             due = self._state.next_message(receiver, wall_s, may_send=may_send)
@@ -95,7 +95,7 @@ class LocalAlertTask:
                 self._sending[receiver.name] = deliveries.create_task(self._send(receiver, *due))
 
     def _trouble(self) -> str:
-        """Return why ordinary alerts do not work, as words after the node's name; empty if they work."""
+        """Return why ordinary alerts do not work, as a phrase to follow the node's name, or "" if they work."""
         if not self._context.replica_updated_at or self._context.replica_age_s() >= SILENT_S:
             return "has had no answer from the cluster database"
         if self._cannot_record():
@@ -139,7 +139,7 @@ class LocalAlertTask:
         return [known.record for known in self._context.view.alert_receivers.values()]
 
     async def load(self) -> None:
-        """Continue where the previous service stopped. The file in /run is newer, but a reboot deletes it."""
+        """Load the previous daemon's state. The file in /run is newer, but a reboot deletes it."""
         with contextlib.suppress(*_FILE_ERRORS):
             self._state = self._on_disk = decode(
                 await self._disk.run(self._paths.local_alerts_on_disk.read_bytes), LocalAlerts
@@ -148,7 +148,7 @@ class LocalAlertTask:
             self._state = self._in_run = decode(await self._run.run(self._paths.local_alerts.read_bytes), LocalAlerts)
 
     async def sync_files(self) -> None:
-        """Save the state, and read what the next messages need. The next round repeats whatever fails."""
+        """Save the state, and read what the next messages need. The next round retries whatever fails."""
         with contextlib.suppress(*_FILE_ERRORS):
             if (state := self._state) != self._in_run:
                 await self._run.run(partial(write_file, self._paths.local_alerts, encode(state)))
@@ -165,7 +165,7 @@ class LocalAlertTask:
                 self._on_disk = state
 
     def _read_copy(self) -> None:
-        """Read the receivers, in a thread. It stores them itself, because a large copy can outlast the timeout."""
+        """Load the receivers from the snapshot. The thread sets them itself, because it can outlast the timeout."""
         copy, found = read_copy(self._paths.database_copy), list[AlertReceiver]()
         if copy is None or copy.manifest.cluster_id != self._context.identity.cluster_id:
             log.warning("alert", detail="nobody is told: this node has no usable local copy of the cluster database")

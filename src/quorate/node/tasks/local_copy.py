@@ -1,13 +1,12 @@
-"""Keep a copy of the cluster database on this node's disk, which can be read while the node is down (decision 0075).
+"""Keep a snapshot of the store on this node's disk, which can be read while the node is down (decision 0075).
 
-The copy of the database is a backup archive with checksums, like other backups. Some seconds after a change of the
-database, everything that a replica contains is read at once and written to a new file. The former copy stays until the
-new copy is completely on the disk. If the disk is full or hangs, only the copy fails, and `LocalCopyTask.problem` has
-the reason.
+The snapshot is an ordinary backup archive with checksums. A few seconds after a store change, all cached keys are read
+in one request and written to a new file, which atomically replaces the previous one. If the disk is full or hangs, only
+the snapshot fails, and `LocalCopyTask.problem` has the reason.
 
-Before a new service replaces the copy of the former service, it compares that copy with the database. If the database
-lacks changes that the copy has, the cluster was started from older data. The copy is then evidence of the lost changes,
-and is kept under another name.
+Before a new daemon replaces its predecessor's snapshot, it compares that with the store. If the store lacks changes
+that the snapshot has, the cluster was started from older data. The snapshot is then kept under another name, as
+evidence of the lost changes.
 """
 
 from __future__ import annotations
@@ -33,16 +32,16 @@ from quorate.wire.backup_archive import read_archive
 
 START_DELAY_S: Final = 5.0
 MIN_PAUSE_S: Final = 2.0
-"""The shortest pause between two copies, in seconds. After a loss of power, the copy may lack the last changes."""
+"""The minimum interval between snapshots. After a power loss, the snapshot may lack the last changes."""
 PAUSE_S: Final = 30.0
 MAX_TIME_SHARE: Final = 0.02
-"""The largest part of its time that a node spends on copies of the database."""
+"""The maximum fraction of its time that a node spends on snapshots."""
 DISK_LIMIT_S: Final = 30.0
 READ_LIMIT_S: Final = 10.0
 
 
 class LocalCopyTask:
-    """Keeps a copy of the database on this node's disk. `pack` makes an archive from a snapshot of the database."""
+    """Keeps a snapshot of the store on this node's disk. `pack` turns a read of the store into an archive."""
 
     def __init__(self, context: NodeContext, pack: Callable[[Snapshot], Awaitable[BackupArchive]]) -> None:
         self._context, self._view = context, context.view
@@ -50,33 +49,31 @@ class LocalCopyTask:
         self._path = path = context.file_paths.database_copy
         self._cluster_id = context.identity.cluster_id
         self.problem: Problem | None = None
-        """Why the last copy could not be written. None if the last copy was written."""
+        """Why the last snapshot could not be written, or None."""
         self._pack = pack
         self._copied_revision = 0
         self.older_database: Problem | None = None
-        """The problem that the database lacks changes that this node had read from it before.
-
-        None if the database lacks no changes, or if that is unknown.
-        """
+        """The problem that the store lacks changes that this node had read. None if it lacks none, or if that is
+        unknown."""
         self._archived: tuple[Path, BackupManifest] | None = None
         self._compared = False
         self._disk = DiskWork(f"the disk of {path}", DISK_LIMIT_S)
 
     async def run(self) -> None:
-        """Write a copy of the database after changes, with pauses between the copies. Never returns."""
+        """Write a snapshot after store changes, with pauses in between. Never returns."""
         await asyncio.sleep(START_DELAY_S)
         for partial in self._path.parent.glob(f".{self._path.name}.*.partial"):
-            with contextlib.suppress(OSError):  # a former service ended while it wrote this file
+            with contextlib.suppress(OSError):  # a previous daemon died while writing this file
                 partial.unlink()
         while True:
             await self._context.give_way()
             began_s = boot_time_s()
-            with contextlib.suppress(StoreError):  # other parts report this problem; the former copy stays
+            with contextlib.suppress(StoreError):  # reported elsewhere; the previous snapshot stays
                 await self.check()
             await asyncio.sleep(min(max((boot_time_s() - began_s) / MAX_TIME_SHARE, MIN_PAUSE_S), PAUSE_S))
 
     async def check(self) -> None:
-        """Write a copy of the database if the database has changed since the last copy. Raises StoreError."""
+        """Write a snapshot if the store has changed since the last one. Raises StoreError."""
         await self._check_archived()
         if self._view.cluster is None or self._view.position.revision <= self._copied_revision:
             return
@@ -94,10 +91,7 @@ class LocalCopyTask:
         self._copied_revision = snapshot.position.revision
 
     async def is_ahead(self) -> bool:
-        """Return True if the database lacks changes that this node had read before the service started.
-
-        Raises StoreError.
-        """
+        """Return True if the store lacks changes that this node read before the daemon started. Raises StoreError."""
         try:
             former = await self._disk.run(lambda: read_copy(self._path))
         except (DiskNotResponding, OSError):
@@ -108,7 +102,7 @@ class LocalCopyTask:
         return lacks_changes(now, self._cluster_id, former)
 
     async def _compare(self, now: Snapshot) -> None:
-        """Compare the copy of the former service with the database once, before the copy is replaced."""
+        """Compare the previous daemon's snapshot with the store once, before it is replaced."""
         if self._compared:
             return
         try:
@@ -125,7 +119,7 @@ class LocalCopyTask:
             log.warning("copy", detail=self.older_database.what)
 
     async def _check_archived(self) -> None:
-        """Withdraw the problem of lost changes if an operator has removed the copy that was kept as evidence."""
+        """Clear the problem of lost changes if an operator has removed the snapshot that was kept as evidence."""
         if self._archived is not None:
             with contextlib.suppress(DiskNotResponding, OSError):
                 if not await self._disk.run(self._archived[0].exists):
@@ -133,9 +127,9 @@ class LocalCopyTask:
 
 
 def _archive_newer_copy(path: Path, now: Snapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:
-    """Keep the former copy under another name if the database lacks changes that the copy has.
+    """Archive the previous snapshot if the store lacks changes that it has.
 
-    Return the newest copy that is kept under another name. Return None if there is no such copy.
+    Return the newest archived snapshot, or None if there is none.
     """
     former = read_copy(path)
     if former is not None and lacks_changes(now, cluster_id, former):
@@ -146,20 +140,19 @@ def _archive_newer_copy(path: Path, now: Snapshot, cluster_id: str) -> tuple[Pat
 
 
 def read_copy(path: Path) -> Backup | None:
-    """Return a local copy of the cluster database; None if it is missing or damaged."""
-    with contextlib.suppress(Refused, Damaged):  # a missing or damaged copy proves nothing
+    """Read a store snapshot, or return None if it is missing or corrupt."""
+    with contextlib.suppress(Refused, Damaged):  # a missing or corrupt snapshot proves nothing
         return read_archive(read_backup(path), str(path))
     return None
 
 
 def lacks_changes(now: Snapshot, cluster_id: str, former: Backup) -> bool:
-    """Return True if the database lacks changes that a former copy of it has.
+    """Return True if the store lacks changes that an earlier snapshot has.
 
-    A key that was last written before the copy was made must have the same value in the database and in the copy. If
-    the values differ, the cluster was started from older data and has written since then. By now, the revision of the
-    database may be higher than the revision of the copy. Every start of a cluster writes a key that shows the
-    difference (`keys.FORMED`). Revisions of different clusters or generations cannot be compared, so the result is then
-    False.
+    A key last written before the snapshot must have the same value in both. Otherwise the cluster was started from
+    older data and has written since, so its revision may by now be higher than the snapshot's. Every cluster start
+    writes a key that reveals this (`keys.FORMED`). Revisions of different clusters or generations cannot be compared;
+    the result is then False.
     """
     read_at = former.manifest
     if (cluster_id, now.position.generation) != (read_at.cluster_id, read_at.generation):

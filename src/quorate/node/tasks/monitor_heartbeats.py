@@ -1,6 +1,6 @@
-"""Send heartbeats to outside monitors while this node is the coordinator (`--alive-every`, decision 0275).
+"""Send heartbeats to external monitors while this node is the coordinator (`--alive-every`, decision 0275).
 
-Each heartbeat follows a write, because a full cluster database still answers reads.
+Each heartbeat follows a write, because a full store still serves reads.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ WRITE_TIMEOUT_S: Final = 5.0
 
 
 class MonitorHeartbeatTask(LocalValue):
-    """Owns one task for each monitor."""
+    """Runs one heartbeat task for each external monitor."""
 
     context: NodeContext
     sender: AlertSender

@@ -1,9 +1,8 @@
-"""Report this node's network interfaces and, as coordinator, record the networks of the cluster.
+"""Report this node's network interfaces and, as coordinator, record the cluster's networks.
 
 The kernel reports every change of an interface or address (netlink multicast). If this node's interfaces or addresses
-differ from its facts in the database, new facts are written. The write of these facts is guarded: the node must be up,
-or ask to be admitted, in this incarnation (design §4 rule 14). Several changes of interfaces in a short time cause only
-one write.
+differ from its status in the store, a new status is written. The write is guarded: this incarnation must be up or
+requesting admission (design §4 rule 14). A burst of changes causes only one write.
 """
 
 from __future__ import annotations
@@ -31,12 +30,11 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 
 BURST_S: Final = 0.05
-"""Seconds to wait after a change of an interface, so that several changes are written together.
+"""The debounce delay after a change of an interface.
 
-An interface that goes down loses its addresses, and the kernel reports the loss of each address separately.
-"""
+An interface that goes down loses its addresses, and the kernel reports each one separately."""
 RETRY_S: Final = 1.0
-"""Seconds until the networks are written again, after a write failed or another write came first."""
+"""Seconds until a failed or conflicting write is retried."""
 CHECK_INTERVAL_S: Final = 30.0
 """Seconds between checks of the interfaces if the kernel reports no change.
 
@@ -56,15 +54,15 @@ class NetworkTask:
         self._context = context
         self._wake = asyncio.Event()
         self._own_addresses = frozenset[tuple[int, str]]()
-        """The index of an interface and each of its addresses, when they were last read."""
+        """The pairs of interface index and address, as last read."""
 
     def changed(self, batch: WatchBatch | None) -> None:
-        """Check the networks again after a change of the database. `batch` is None if everything may have changed."""
+        """Recheck the networks after a relevant store change. `batch` is None if everything may have changed."""
         if batch is None or any(c.key.startswith(_WATCHED_KEYS) or c.key.endswith("/adapters") for c in batch.changes):
             self._wake.set()
 
     async def run(self) -> None:
-        """Keep this node's interfaces and the cluster's networks in the database up to date. Never returns."""
+        """Keep this node's interfaces and the cluster's networks up to date in the store. Never returns."""
         loop = asyncio.get_running_loop()
         news: NetworkChangeSocket | None = None
         try:
@@ -93,14 +91,14 @@ class NetworkTask:
                 news.close()
 
     def _interfaces_changed(self, news: NetworkChange) -> None:
-        """Read all interfaces again after a change. Only the lifetime of a known address is no change."""
+        """Reread all interfaces after a change, unless only a known address's lifetime was renewed."""
         if not isinstance(news, AddressAdded) or (news.interface_index, news.address) not in self._own_addresses:
             self._wake.set()
 
     # ---------------------------------------------------------------- writing
 
     async def _write(self) -> bool:
-        """Write changed interfaces and networks into the database. Return False if the write must be tried again."""
+        """Write changed interfaces and networks to the store. Return False if the write must be retried."""
         context, view = self._context, self._context.view
         guards, found = self._own_guards(), links_and_addresses()
         if not guards or view.cluster is None:
@@ -125,12 +123,11 @@ class NetworkTask:
         return await self._record(discover(view)) if context.leads() else True
 
     def _own_guards(self) -> tuple[Guard, ...]:
-        """Return guards that this node is up or asks to be admitted. Return no guards if neither is true.
+        """Return the guards that this node is up or requesting admission; empty if it is neither.
 
-        A node that asks to be admitted reports its addresses, too. A machine that was stopped may have new addresses,
-        and without them no heartbeat of other nodes would reach this machine. A node that asks to be admitted reports
-        its addresses only if the database lists it as down. Otherwise a copy of a machine could receive the heartbeats
-        that are meant for the original machine.
+        A joining node reports its addresses too: a machine that was stopped may have new ones, without which no
+        heartbeat would reach it. It does so only if the store lists it as down. Otherwise a cloned machine could
+        receive the heartbeats meant for the original.
         """
         context, authority = self._context, self._context.view.authority
         me, asks = authority.members.get(context.node), authority.joins.get(context.node)
@@ -143,9 +140,9 @@ class NetworkTask:
         return Unchanged(keys.join(context.node), asks.revision), guard(key, me)
 
     async def _record(self, findings: Findings) -> bool:
-        """Write the records of networks and nodes that follow from the facts of all nodes, as coordinator.
+        """As coordinator, write the network and node records that follow from all nodes' status.
 
-        Return False if the write must be tried again.
+        Return False if the write must be retried.
         """
         view = self._context.view
         coordinator = view.authority.coordinator

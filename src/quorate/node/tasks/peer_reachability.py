@@ -1,9 +1,8 @@
-"""Check the other nodes for problems that the database does not show, so that the status can report them.
+"""Check the other nodes for problems that the store does not show, so that the status can report them.
 
-- A node that is not admitted may have a working member of the database. Such a node counts as a voter that is up.
-- Two nodes that do not hear each other are reported only if the silence lasts (`core.network.blocked_heartbeats`).
-- A firewall may separate a voter that is up from the database. Heartbeats of this voter arrive, but its database member
-  does not answer.
+- A node that is not admitted may have a working etcd member. It then counts as a voter that is up.
+- Two nodes that do not hear each other are reported only if that persists (`core.network.blocked_heartbeats`).
+- A firewall may separate a voter from the store: its heartbeats arrive, but its etcd member does not respond.
 """
 
 from __future__ import annotations
@@ -21,10 +20,10 @@ from quorate.runtime.clock import boot_time_s
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_MEMBERS_EVERY: Final = 5
 RAREST_CHECK: Final = 30
-"""Database members that answer are asked only in one of 5 to 30 checks: the more nodes ask, the less often."""
+"""Responsive etcd members are probed only once in 5 to 30 checks: the more nodes probe, the less often."""
 MAX_MISSES: Final = 3
 FACT_DELAY_S: Final = 1.0
-"""Seconds until a node has certainly written into the database which nodes it hears."""
+"""Seconds until a node has certainly written to the store which nodes it hears."""
 
 
 def _unreachable_problem(view: ClusterView, node: int) -> Problem:
@@ -39,7 +38,7 @@ def _unreachable_problem(view: ClusterView, node: int) -> Problem:
 
 
 class PeerReachabilityTask:
-    """Checks if this node reaches the other nodes and their database members."""
+    """Checks that this node can reach the other nodes and their etcd members."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -48,22 +47,22 @@ class PeerReachabilityTask:
         self._silence = BlockedPairTimers()
         self._checks = 0
         self._missed: dict[int, int] = {}
-        """For each voter that is up: how many requests in a row its database member has not answered."""
+        """For each voter that is up, how many consecutive requests its etcd member has missed."""
 
     def problems(self) -> tuple[Problem, ...]:
-        """Return a problem for each voter that is up, but whose database member this node does not reach."""
+        """Return a problem for each voter that is up, but whose etcd member this node cannot reach."""
         return tuple(
             _unreachable_problem(self._view, node) for node, count in self._missed.items() if count >= MAX_MISSES
         )
 
     async def run(self) -> None:
-        """Check the other nodes every second. The function runs until its task is cancelled."""
+        """Check the other nodes every second, until the task is cancelled."""
         while True:
             await self._context.rest(CHECK_INTERVAL_S)
             await self.look()
 
     async def look(self) -> None:
-        """Check the other nodes once, and write the results into the replica."""
+        """Check the other nodes once, and put the results in the cache."""
         view, timings = self._view, self._context.timings
         last_turn_s = paths_turn_s(view, max(view.nodes, default=0), timings)
         view.blocked_pairs = self._silence.look(
@@ -79,7 +78,7 @@ class PeerReachabilityTask:
             await self._check_members()
 
     async def _check_members(self) -> None:
-        # If this node is cut off from the database, its view is old and may list a node as up that has ended.
+        # If this node is cut off from the store, its cache is stale and may list a dead node as up.
         heard = {one.peer.node for one in self._context.heard() if not one.silent}
         asking = sorted(self._view.voters_up() & self._view.authority.up().keys() & heard)
         answers = await asyncio.gather(*(self._answers(node) for node in asking))
@@ -94,7 +93,7 @@ class PeerReachabilityTask:
         except (NotSent, NoAnswer):
             return False
         except EtcdError:
-            return True  # a member that refuses the request can be reached
+            return True  # a member that rejects the request is reachable
         return True
 
     async def _serves(self, node: int) -> bool:

@@ -1,8 +1,8 @@
-"""Remember how far this node has read the database, to detect after a loss of power that the database has older data.
+"""Persist how far this node has read the store, to detect a rollback of the store after a power loss.
 
-The copy of the database on this node's disk may be some seconds old (`node.tasks.local_copy`). The read position
-consists of only three numbers, and is written to the disk within half a second. So the time of its file
-also tells a forced quorum how old the data of this node are.
+The store snapshot on this node's disk may be some seconds old (`node.tasks.local_copy`). The read position is only
+three numbers, and is written within half a second. So its file's mtime also tells a forced quorum how old this node's
+data is.
 """
 
 from __future__ import annotations
@@ -22,19 +22,19 @@ READ_LIMIT_S: Final = 1.0
 
 
 class ReadPosition(Value, frozen=True, kw_only=True):
-    """Tells up to which revision a node has read the database."""
+    """The revision up to which a node has read the store."""
 
     generation: int
     revision: int
     formed: int
-    """The revision at which the newest forming of the cluster was written, as far as this node has read; or 0."""
+    """The revision of the newest cluster formation that this node has read, or 0."""
 
     def goes_on(self, generation: int, revision: int, formed: int) -> bool:
-        """Return True if a database contains everything that this node has read.
+        """Return True if a store contains everything that this node has read.
 
-        `revision` is the newest revision of the database. `formed` is the revision at which the cluster was last
-        formed. If this node has read beyond `formed`, but knows another forming, then nodes without some of this node's
-        data formed the cluster. Until the cluster is formed again, a `revision` that is too low shows the loss of data.
+        `revision` is the store's newest revision, and `formed` the one at which the cluster was last formed. If this
+        node has read beyond `formed` but knows another formation, the cluster was formed by nodes that lack some of its
+        data. Until the cluster is formed again, a `revision` that is too low reveals the loss.
         """
         if generation != self.generation:
             return True
@@ -42,7 +42,7 @@ class ReadPosition(Value, frozen=True, kw_only=True):
 
 
 class ReadPositionTask:
-    """Stores this node's read position, and compares it with the database after a restart."""
+    """Saves this node's read position, and compares it with the store after a restart."""
 
     def __init__(self, context: NodeContext) -> None:
         self._path = path = context.file_paths.read_position
@@ -50,10 +50,10 @@ class ReadPositionTask:
         self._view = context.view
         self._store = context.store
         self._former = _load(path)
-        """The read position that the former service of this node had stored."""
+        """The read position that the previous daemon saved."""
 
     async def run(self) -> None:
-        """Store the read position whenever this node has read more of the database. Never returns."""
+        """Save the read position whenever it advances. Never returns."""
         written = self._former
         while True:
             await self._context.rest(PAUSE_S)
@@ -65,11 +65,11 @@ class ReadPositionTask:
                 written = reached
                 try:
                     await in_thread(write_file, self._path, encode(reached))
-                except OSError as problem:  # a full disk must not end the service
+                except OSError as problem:  # a full disk must not crash the daemon
                     log.warning("store", detail=f"{self._path} cannot be written: {problem}")
 
     async def is_ahead(self) -> bool:
-        """Return True if the database lacks changes that this node has read. Raises StoreError."""
+        """Return True if the store lacks changes that this node has read. Raises StoreError."""
         if self._former is None:
             return False
         now = await self._store.read(keys=[keys.FORMED], timeout_s=READ_LIMIT_S)

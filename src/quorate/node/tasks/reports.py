@@ -1,4 +1,4 @@
-"""What tasks have in common that report something about this node to the cluster."""
+"""Helpers for the tasks that report this node's status to the cluster."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ V = TypeVar("V", bound=Value)
 
 
 class Wake:
-    """Wakes a task after a change of records with these keys, and regularly, because the machine can change, too."""
+    """Wakes a task when records with these key prefixes change, and periodically to catch local changes."""
 
     def __init__(self, watched_keys: tuple[str, ...], interval_s: float) -> None:
         self._watched_keys = watched_keys
@@ -24,12 +24,12 @@ class Wake:
         self._event = asyncio.Event()
 
     def changed(self, batch: WatchBatch | None) -> None:
-        """Handle a change of the database. `batch` is None if everything may have changed."""
+        """Handle a store change. `batch` is None if everything may have changed."""
         if batch is None or any(change.key.startswith(self._watched_keys) for change in batch.changes):
             self._event.set()
 
     def repeat(self) -> None:
-        """Let the next `wait` return at once."""
+        """Make the next `wait` return immediately."""
         self._event.set()
 
     async def wait(self) -> None:
@@ -41,10 +41,10 @@ class Wake:
 
 
 async def write_report(context: NodeContext, kind: keys.FactKind, known: Known[V] | None, fact: V) -> bool:
-    """Write a report of this node into the database. Return False if another write came first. Raises StoreError.
+    """Write one of this node's status records. Return False if another write came first. Raises StoreError.
 
-    `known` is the last report of this kind. After an eviction, or if another process has become this node, nothing is
-    written.
+    `known` is the last record of this kind. Nothing is written after an eviction, or if another process has become this
+    node.
     """
     key, member = keys.fact(context.node, kind), context.view.authority.members[context.node]
     guards = (Unchanged(keys.member(context.node), member.revision), guard(key, known))

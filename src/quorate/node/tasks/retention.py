@@ -1,8 +1,8 @@
-"""Delete old audit records with the former values, and used tokens, as coordinator (decision 0073).
+"""Delete old audit records with their previous values, and used tokens, on the coordinator (decision 0073).
 
-`core.history_retention` decides what may be deleted. An audit record and its former values are deleted in the same
-transaction. This transaction also records up to which revision the history is deleted. Each deletion is guarded by the
-coordinator's record. If a deletion fails, the next check tries again, an hour later.
+`core.history_retention` decides what may be deleted. An audit record and its previous values are deleted in one
+transaction, which also records up to which revision the history is gone. Each deletion is guarded by the coordinator's
+record. A failed one is retried an hour later.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ BATCH: Final = 400
 
 
 class RetentionTask:
-    """Deletes old history and used tokens from the database while this node is the coordinator."""
+    """Deletes old history and used tokens from the store while this node is the coordinator."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -47,7 +47,7 @@ class RetentionTask:
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def check(self) -> None:
-        """Delete the history and tokens that are too old or too many. Raises StoreError."""
+        """Delete the history and tokens that exceed their age or count limit. Raises StoreError."""
         known, coordinator = self._view.cluster, self._view.authority.coordinator
         if known is None or coordinator is None or not self._context.leads():
             return
@@ -84,7 +84,7 @@ class RetentionTask:
 
 
 def _tokens(snapshot: Snapshot) -> list[tuple[str, TokenRecord]]:
-    """Return the tokens that can be read. Damaged tokens are not deleted, so that an operator can examine them."""
+    """Return the readable tokens. Corrupt ones are not deleted, so that an operator can examine them."""
     found = []
     for item in snapshot.items:
         if item.key.startswith(keys.TOKEN):

@@ -12,24 +12,24 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 USERS_VALID_S: Final = 60.0
-"""The ids of users are kept so long, because each lookup can ask an LDAP server."""
+"""How long user IDs are cached, because each lookup can query an LDAP server."""
 
 
 class ServerSearch:
-    """Finds servers outside the sandboxes of this node. `sentinel` is the process id of its sentinel."""
+    """Finds servers outside this node's sandboxes. `sentinel` is the PID of its sentinel."""
 
     def __init__(self, kind: str, sentinel: int, limit_s: float) -> None:
         self.has_failed = False
-        """True if the last search had no result."""
+        """True if the last search failed or timed out."""
         self._kind, self._sentinel = kind, sentinel
         self._thread = DiskWork("a disk or the user database", limit_s)
         self._users: dict[tuple[str, ...], set[int]] = {}
         self._users_until_s = 0.0
         self._processes: dict[tuple[int, int, int], Process | None] = {}
-        """The processes that were read already. None stands for one of the cluster or the kernel."""
+        """The cache of processes already read. None stands for one that belongs to the cluster or the kernel."""
 
     async def run(self, servers: Mapping[str, ServerKey]) -> dict[str, FoundServer]:
-        """Return those of the servers that have this type and run, by resource."""
+        """Return those of `servers` that have this type and are running, by resource."""
         own = {resource: key for resource, key in servers.items() if key.type == self._kind}
         try:
             found = await self._thread.run(lambda: self._find(own)) if own else {}
@@ -59,5 +59,5 @@ class ServerSearch:
             candidates = [one for one in known.values() if one is not None and one.user in self._users[key.users]]
             if (server := FINDERS[key.type](key, candidates)) is not None:
                 found[resource] = server
-        self._processes = {} if found else known  # no signal relies on an older reading
+        self._processes = {} if found else known  # never send a signal based on cached data
         return found

@@ -1,7 +1,7 @@
-"""Keep the files of registered resource types, and report which types this node can use (decisions 0165 and 0231).
+"""Maintain the files of registered resource types, and report which types this node can use (decisions 0165, 0231).
 
-A group with a type that cannot be used cannot run here. Without this report, the cluster would find that out only by
-trying, after another node has failed.
+A group with an unusable type cannot run here. Without this report, the cluster would discover that only by trying,
+after another node has failed.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 10.0
-"""Seconds between checks if the database does not change. Somebody may install or remove a type meanwhile."""
+"""Seconds between checks while the store does not change. A type may be installed or removed meanwhile."""
 
 
 class TypeReportTask:
-    """Keeps this node's files of registered types and its report about resource types up to date.
+    """Keeps this node's files of registered types, and its report on resource types, up to date.
 
-    `types` returns the resource types of this node. It loads much code, which would delay the start of the service.
-    `found` returns what agents have found on this node (`node.tasks.leftovers`).
+    `types` returns this node's resource types. It is lazy because its imports would delay the daemon's start. `found`
+    returns the leftovers that agents have found on this node (`node.tasks.leftovers`).
     """
 
     def __init__(
@@ -44,12 +44,12 @@ class TypeReportTask:
         self.wake = Wake((keys.SPEC_RESOURCE, keys.SPEC_TYPE, keys.MEMBER), CHECK_INTERVAL_S)
 
     async def run(self) -> None:
-        """Check the types of all resources again and again. Never returns."""
+        """Check the types of all resources periodically. Never returns."""
         while True:
             await self.wake.wait()
             view = self._context.view
             if view.cluster is None:
-                continue  # the database was not read yet, so every file would seem to be left over
+                continue  # the store has not been read yet, so every file would seem obsolete
             registered = {name: known.record for name, known in view.registered_types.items()}
             damaged = [key.removeprefix(keys.SPEC_TYPE) for key in view.damaged if key.startswith(keys.SPEC_TYPE)]
             # This does not wait for the admission, so that a node which comes back starts the newest code.
@@ -80,7 +80,7 @@ class TypeReportTask:
         return TypesFact(unusable=unusable, versions=versions)
 
     async def _report(self, report: TypesFact) -> None:
-        """Write the report into the database if it has changed. If another write comes first, try again later."""
+        """Write the report to the store if it has changed. If another write comes first, retry later."""
         known = self._context.view.types.get(self._context.node)
         if report == (known.record if known is not None else TypesFact()):
             return
@@ -89,7 +89,7 @@ class TypeReportTask:
 
 
 def store_types(folder: Path, registered: Mapping[str, RegisteredType], kept: Collection[str]) -> dict[str, str]:
-    """Give each registered type its file in `folder`, and delete all other types there but those in `kept`.
+    """Write each registered type's file to `folder`, and delete all other types there except those in `kept`.
 
     Return the types whose files cannot be written, each with the reason.
     """
@@ -109,7 +109,7 @@ def store_types(folder: Path, registered: Mapping[str, RegisteredType], kept: Co
 
 
 def _store(file: Path, code: bytes) -> None:
-    """Write a file unless it has this content: for resource hosts, another time of the file is another version."""
+    """Write a file only if its content differs: resource hosts take a new mtime for a new version."""
     if file.is_file() and file.read_bytes() == code:
         return
     file.parent.mkdir(mode=0o700, exist_ok=True)

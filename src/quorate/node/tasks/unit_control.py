@@ -1,8 +1,8 @@
 """Let only the cluster start the systemd units of its resources, and report that to the cluster (decision 0162).
 
-Every node does this for every unit that a resource uses, also if the node never runs the group. While the group should
-be online, a node that does not own the group also stops a unit that runs outside of the cluster. On the owner, the
-resource host handles such a unit. When no resource uses a unit any more, everybody can start it again.
+Every node does this for every unit that a resource uses, even if it never runs the group. While the group should be
+online, a node that does not own it also stops a unit that runs outside the cluster. On the owner, the resource host
+handles that. Once no resource uses a unit, anybody can start it again.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 30.0
-"""Seconds between checks if the database does not change. Somebody may install or start a unit meanwhile."""
+"""Seconds between checks while the store does not change. A unit may be installed or started meanwhile."""
 RETRY_S: Final = 1.0
 STOP_WAIT_S: Final = 2.0
-"""The longest wait for the stop of a unit. A slower unit counts as running until a later check, so that it does not
-keep this node from controlling and reporting the other units."""
+"""How long to wait for a unit to stop. A slower one counts as running until a later check, so that it does not delay
+the other units."""
 
 
 class UnitControlTask:
@@ -45,7 +45,7 @@ class UnitControlTask:
         """The units whose stop has not finished at the last check."""
 
     async def run(self) -> None:
-        """Keep control of the units, and keep this node's report in the database up to date. Never returns."""
+        """Keep control of the units, and keep this node's report in the store up to date. Never returns."""
         while True:
             await self.wake.wait()
             if not self._context.is_up():
@@ -68,7 +68,7 @@ class UnitControlTask:
         fact = UnitsFact(node=context.node, incarnation=context.membership.incarnation, units=states)
         if not self._has_systemd:
             return fact
-        # A unit that the machine needs can be in a backup of somebody who has changed it.
+        # A tampered backup can name a unit that the machine needs.
         found = {unit: await systemd.examine(unit) for unit in wanted if not is_needed_by_machine(unit)}
         forms = {unit: form for unit, (status, form) in found.items() if status.exists}
         # A unit that is masked or refused now stays under control, because it can be corrected at any time.
@@ -116,7 +116,7 @@ class UnitControlTask:
         )
 
     async def _report(self, fact: UnitsFact) -> bool:
-        """Write the report into the database. Return False if the write must be tried again."""
+        """Write the report to the store. Return False if the write must be retried."""
         context = self._context
         known = context.view.units.get(context.node)
         if (known.record if known is not None else None) == fact or (known is None and not fact.units):

@@ -1,7 +1,7 @@
-"""Stop and report servers that somebody has started outside the cluster (decision 0298).
+"""Stop and report servers that were started outside the cluster (decision 0298).
 
-The service does this, because resource hosts are frozen on a node without a lease. It keeps its list on the disk,
-because a node can boot without a majority. The search waits neither for this disk nor for the cluster database.
+The daemon does this, because resource hosts are frozen on a node without a lease. It keeps its list on disk, because a
+node can boot without a majority. The search waits neither for that disk nor for the store.
 """
 
 from __future__ import annotations
@@ -37,21 +37,21 @@ from quorate.wire.lease_page import LeaseReader
 CHECK_INTERVAL_S: Final = 1.0
 IDLE_INTERVAL_S: Final = 60.0
 PAUSE_S: Final = 0.1
-"""The shortest time between two searches. A server counts if two in a row find it: `postgres -V` does not."""
+"""The minimum interval between searches. A server counts only if two in a row find it, which excludes `postgres -V`."""
 GRACE_S: Final = 3.0
-"""The time for a clean stop. It is shorter than the time for which a start waits before the group fails over."""
+"""The grace period for a clean stop. It is shorter than the time that a start waits before the group fails over."""
 RECHECK_S: Final = 10.0
 """After a maintenance, the owner gets this time to report that its virtual machine was moved by hand."""
 SHOWN_S: Final = 600.0
 SEARCH_LIMIT_S: Final = 5.0
-"""A search that hangs delays those for other types once, by this time."""
+"""The timeout of a search. A hung search delays those for other types once, by this time."""
 JOIN_LIMIT_S: Final = 20.0
-"""So long after its start, the service acts neither on the list from the disk nor on the lack of a first lease."""
+"""For this long after its start, the daemon acts neither on the saved list nor on the lack of a first lease."""
 _DEFAULTS: Final = {kind.name: {one.name: one.default for one in kind.properties} for kind in (POSTGRESQL, REDIS)}
 
 
 class Watch(Value, frozen=True, kw_only=True):
-    """What this node last knew about a resource whose server it looks for."""
+    """What this node last knew about a resource whose server it searches for."""
 
     name: str
     key: ServerKey
@@ -66,7 +66,7 @@ class Watch(Value, frozen=True, kw_only=True):
 
 
 class UnmanagedServerTask:
-    """Looks for unmanaged servers every second. `sentinel` is the process id of this node's sentinel."""
+    """Searches for unmanaged servers every second. `sentinel` is the PID of this node's sentinel."""
 
     def __init__(self, context: NodeContext, sentinel: int, search_limit_s: float = SEARCH_LIMIT_S) -> None:
         self._context = context
@@ -90,7 +90,7 @@ class UnmanagedServerTask:
             self._watches = self._watches or decode(await self._disk.run(file.read_bytes), dict[str, Watch], str(file))
 
     async def run(self) -> None:
-        """Look for servers, and stop them. Never returns."""
+        """Search for unmanaged servers and stop them. Never returns."""
         await self.load()
         while True:
             is_urgent = await self.step(boot_time_s())
@@ -101,7 +101,7 @@ class UnmanagedServerTask:
                         await self.wake.wait()
 
     async def step(self, now_s: float) -> bool:
-        """Search once, and act. Return True if the next search must follow at once."""
+        """Search once, and act on the result. Return True if the next search must follow immediately."""
         if (watches := self._current_watches()) != self._watches:
             self._watches = watches
             self._must_save.set()
@@ -130,7 +130,7 @@ class UnmanagedServerTask:
         }
         for resource in found.keys() - new:
             watch = watches[resource]
-            if current.get(resource) != watch:  # a maintenance may have begun since the list was made
+            if current.get(resource) != watch:  # a maintenance may have started since the list was built
                 watch = replace(watch, may_stop=False)
             if (shown := self._handle(resource, watch, found[resource], now_s, lease)) is not None:
                 running[resource] = shown
@@ -145,7 +145,7 @@ class UnmanagedServerTask:
     def _handle(
         self, resource: str, watch: Watch, found: FoundServer, now_s: float, lease: LeaseState
     ) -> UnmanagedServer | None:
-        """Stop a server if that is allowed. Return it, unless it may be that of the cluster."""
+        """Stop a server if that is allowed. Return it for the report, unless it may be the cluster's own."""
         action: Action = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
         if watch.key.type == MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
@@ -213,7 +213,7 @@ class UnmanagedServerTask:
             return now_s < page.read().lease_until_s
 
     async def save(self) -> None:
-        """Keep the list of servers on the disk. Never returns."""
+        """Save the list of servers to disk whenever it changes. Never returns."""
         while True:
             await self._must_save.wait()
             await in_thread(write_file, self._context.file_paths.watched_servers, encode(saved := self._watches))
@@ -221,18 +221,18 @@ class UnmanagedServerTask:
                 self._must_save.clear()
 
     async def publish(self) -> None:
-        """Keep the report of this node in the cluster database. Never returns."""
+        """Keep this node's report in the store up to date. Never returns."""
         context = self._context
         while True:
             await self._must_report.wait()
             self._must_report.clear()
             if context.is_up() and replace(servers_report(context.view, context.node), incarnation="") != self.report:
                 fact = replace(self.report, incarnation=context.membership.incarnation)
-                with contextlib.suppress(StoreError):  # the next search tries it again
+                with contextlib.suppress(StoreError):  # the next search retries
                     await write_report(context, "servers", context.view.servers.get(context.node), fact)
 
     def problems(self) -> list[Problem]:
-        """Return the problems that the cluster database does not show yet."""
+        """Return the problems that the store does not show yet."""
         context, name = self._context, self._context.own_spec().name
         is_up = context.node in context.view.authority.up()
         shown = server_problems(servers_report(context.view, context.node), name) if is_up else []

@@ -1,4 +1,4 @@
-"""Answer the machine that asks during a validation."""
+"""The responder's side of a validation: take measurements at the initiating machine's request."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ from quorate.schema.probes import ProbePlan
 from quorate.schema.validation import MachineFacts
 
 LONGEST_WAIT_S: Final = 60.0
-"""If the machine that asks is silent for so long, this machine stops to listen."""
+"""This machine stops listening if the initiator is silent for this long."""
 
 
 async def machine_facts(file_paths: FilePaths, storage: Iterable[str] = ()) -> MachineFacts:
-    """Return what this machine knows about itself.
+    """Collect this machine's facts.
 
-    If no node runs here, its ports and the speed of its disk are tested, too. `storage` has the shared folders and
-    disks that should be fit for a quorum storage.
+    If no node runs here, also test its ports and its disk's speed. `storage` has the shared directories and disks to
+    check as quorum storage.
     """
     facts = await collect_facts(file_paths)
     if facts.cluster:
@@ -48,7 +48,7 @@ async def machine_facts(file_paths: FilePaths, storage: Iterable[str] = ()) -> M
 
 
 async def answer_on_pipes(file_paths: FilePaths, storage: Iterable[str], given: BinaryIO, output: BinaryIO) -> None:
-    """Take part in a validation over standard input and output, until the machine that asks closes them."""
+    """Take part in a validation over standard input and output, until the initiator closes them."""
     lines = asyncio.StreamReader(limit=LINE_LIMIT_BYTES)
     loop = asyncio.get_running_loop()
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), given)
@@ -63,7 +63,7 @@ async def answer_on_pipes(file_paths: FilePaths, storage: Iterable[str], given: 
 async def answer(
     file_paths: FilePaths, storage: Iterable[str], lines: asyncio.StreamReader, write: Callable[[bytes], None]
 ) -> None:
-    """Take part in a validation. `lines` has the messages of the machine that asks, and `write` sends the answers."""
+    """Take part in a validation. `lines` has the initiator's messages, and `write` sends the responses."""
 
     def send(value: Value) -> None:
         write(encode(value) + b"\n")
@@ -89,7 +89,7 @@ async def answer(
             sent = await send_probes(plan, {one.address: one.mtu for one in facts.addresses})
             send(replace(sent, locks=tried, reservations=reserved))
         if await _next_line(lines):
-            await in_thread(disks.close)  # before the answer, because this command may be killed after it
+            await in_thread(disks.close)  # before the response, after which this command may be killed
             send(listener.heard())
     finally:
         listener.stop()
@@ -98,7 +98,7 @@ async def answer(
 
 
 async def _next_line(lines: asyncio.StreamReader) -> bytes:
-    """Return the next message. Return an empty text if the machine that asks has gone."""
+    """Return the next message, or empty bytes if the initiator has gone."""
     try:
         async with asyncio.timeout(LONGEST_WAIT_S):
             return await lines.readline()

@@ -1,4 +1,4 @@
-"""Ask several machines to measure themselves and the networks between them (`quorate validate HOST...`)."""
+"""Have several machines measure themselves and the networks between them (`quorate validate HOST...`)."""
 
 from __future__ import annotations
 
@@ -47,10 +47,10 @@ async def measure_machines(
 ) -> Measurements:
     """Measure machines that belong to no cluster yet.
 
-    `openings` begins the conversation with each machine. `say` gets the progress. `storage` has the shared folders
-    and disks that all machines must check. With `reserves`, the machines also try reservations of the shared disks that
-    none of them uses. If the machines want to join a running cluster, they are measured together with its nodes, and
-    this node holds the locks in the shared folders.
+    `openings` opens the session with each machine. `say` receives the progress. `storage` has the shared directories
+    and disks that all machines must check. With `reserves`, they also test reservations on the shared disks that none
+    of them uses. Machines that want to join a running cluster are measured together with its nodes, and this node holds
+    the locks in the shared directories.
     """
     nodes = cluster.nodes if cluster is not None else {}
     keys, secret = dict.fromkeys(storage, ""), secrets.token_hex(16)
@@ -90,7 +90,7 @@ async def measure_machines(
 
 
 async def _all_answers(questions: Mapping[str, Awaitable[T]], silent: dict[str, str]) -> dict[str, T]:
-    """Return the answers of all machines. Add the machines without an answer to `silent`."""
+    """Await all requests and return the responses. Add the machines that do not respond to `silent`."""
     answers = await asyncio.gather(*questions.values(), return_exceptions=True)
     found: dict[str, T] = {}
     for name, answer in zip(questions, answers, strict=True):
@@ -113,10 +113,10 @@ async def _measure_paths(
     reserves: bool,
     cluster: RunningCluster | None,
 ) -> tuple[Measurements, JoiningAnswer | None]:
-    """Let the machines send packets to each other, and try the locks and reservations of shared storage.
+    """Have the machines probe each other, and test the locks and reservations of shared storage.
 
-    Return the host names that they find, the paths, and what happened with the storage. Also return the answer of the
-    cluster that they want to join.
+    Return the resolved host names, the paths and the storage results, and the response of the cluster that they want to
+    join.
     """
     free = {name: machine for name, machine in machines.items() if not machine.facts.cluster}
     facts = {name: machine.facts for name, machine in free.items()} | (cluster.nodes if cluster is not None else {})
@@ -159,7 +159,7 @@ def _target(
     settings: Settings,
     cluster: RunningCluster | None,
 ) -> Target:
-    """Return where packets to a machine must go."""
+    """Return the addresses and ports at which to probe a machine."""
     addresses = {network: addresses[name] for network, addresses in networks.items() if name in addresses}
     if cluster is not None and name in cluster.nodes:
         return cluster.target(name, addresses, settings)

@@ -1,4 +1,4 @@
-"""Talk to one machine during a validation, over the pipes of a command or over a connection."""
+"""The session with one machine during a validation, over a command's pipes or a connection."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from quorate.runtime.process_setup import callers_environment
 
 V = TypeVar("V", bound=Value)
 ERROR_LENGTH: Final = 300
-"""So many characters of the errors of a command are shown, from its end."""
+"""How many trailing characters of a command's stderr are shown."""
 LIMIT_S: Final = 20.0
-"""The longest wait for one answer of a machine, in seconds."""
+"""The timeout for one response of a machine."""
 
 
 class Silent(Exception):
-    """Raised if a machine does not answer. The message says why."""
+    """A machine does not respond. The message says why."""
 
 
 class Conversation:
-    """Asks one machine, on which `quorate validate` takes part in the validation."""
+    """A request-response session with one machine that runs `quorate validate` as a responder."""
 
     def __init__(
         self,
@@ -32,7 +32,7 @@ class Conversation:
         questions: asyncio.StreamWriter,
         process: asyncio.subprocess.Process | None = None,
     ) -> None:
-        """Talk over these streams. `process` is the command to which they belong, if there is one."""
+        """Use these streams. `process` is the command to which they belong, if there is one."""
         self._answers, self._questions, self._process = answers, questions, process
 
     async def receive(self, kind: type[V]) -> V:
@@ -51,20 +51,20 @@ class Conversation:
             raise Silent(str(problem)) from problem
 
     async def ask(self, kind: type[V], message: bytes = b"") -> V:
-        """Send a message, and return the answer. Raises Silent."""
-        with contextlib.suppress(OSError):  # then there is no answer either
+        """Send a message and return the response. Raises Silent."""
+        with contextlib.suppress(OSError):  # `receive` then fails too
             self._questions.write(message + b"\n")
             await self._questions.drain()
         return await self.receive(kind)
 
     async def begin(self) -> None:
-        """Tell a machine that has waited for the others that the validation begins."""
+        """Notify a machine that has waited for the others that the validation starts."""
         with contextlib.suppress(OSError):
             self._questions.write(b"\n")
             await self._questions.drain()
 
     async def close(self) -> None:
-        """End the conversation, and so the command on the machine."""
+        """Close the session, which makes the command on the machine exit."""
         self._questions.close()
         if self._process is not None:
             with contextlib.suppress(TimeoutError):

@@ -1,19 +1,19 @@
-"""Define what two machines say to each other during a validation.
+"""The protocol between two machines during a validation.
 
-The machine that asks starts `quorate validate --answer` on every machine, and talks to it over standard input and
-output. Each message is one line of JSON:
+The initiator starts `quorate validate --answer` on every machine, and talks to it over standard input and output. Each
+message is one line of JSON:
 
 1. The machine sends its `MachineFacts`.
-2. It gets a `ProbePlan`, starts to listen, and sends `Listening`.
-3. When all machines listen, it gets an empty line. It sends packets to all others, and then its `SentProbes`.
-   Meanwhile the first machine holds a lock in each shared folder and a reservation of each unused disk, and the others
-   try to take them.
-4. When all machines have sent their packets, it gets another empty line, removes its locks and reservations, and sends
-   `HeardProbes`.
+2. It receives a `ProbePlan`, starts listening, and sends `Listening`.
+3. When all machines listen, it receives an empty line. It probes all others, and sends `SentProbes`. Meanwhile the
+   first machine holds a lock in each shared directory and a reservation on each unused disk, and the others try to take
+   them.
+4. When all machines have sent their probes, it receives another empty line, releases its locks and reservations, and
+   sends `HeardProbes`.
 
-If the machines want to join a running cluster, its nodes take part in step 3, but the API asks them (`schema.probes`).
+If the machines want to join a running cluster, its nodes take part in step 3 through the API (`schema.probes`).
 
-When standard input ends, the machine stops to listen and the command ends. So nothing stays behind, whatever happens.
+When standard input closes, the machine stops listening and the command exits. So nothing is ever left behind.
 """
 
 from __future__ import annotations
@@ -23,17 +23,17 @@ from typing import Final
 from quorate.model.base import Value
 
 LINE_LIMIT_BYTES: Final = 4 << 20
-"""The largest size of a message, in bytes."""
+"""The maximum size of a message."""
 
 
 class Listening(Value, frozen=True, kw_only=True):
-    """The machine listens. `names` has the addresses that it finds for the host name of each machine."""
+    """The message that a machine is listening. `names` has the addresses to which it resolves each host name."""
 
     names: dict[str, tuple[str, ...]]
 
 
 class HeardProbe(Value, frozen=True, kw_only=True):
-    """The packets of another machine that have arrived over one network."""
+    """The counts of another machine's probe packets that have arrived over one network."""
 
     sender: int
     network: str
@@ -42,6 +42,6 @@ class HeardProbe(Value, frozen=True, kw_only=True):
 
 
 class HeardProbes(Value, frozen=True, kw_only=True):
-    """Everything that has arrived at one machine."""
+    """All probe packets that have arrived at one machine."""
 
     probes: tuple[HeardProbe, ...]

@@ -1,4 +1,4 @@
-"""Collect what this machine knows about itself: software, clock, names and addresses.
+"""Collect facts about this machine: software, clock, names and addresses.
 
 Nothing is changed, so a running node can do this at any time.
 """
@@ -35,17 +35,17 @@ PROGRAMS: Final = ("podman", "virsh", "vgs", "ganesha.nfsd", "smbd", "nsupdate",
 """Programs that only some resource types need."""
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 NAME_LIMIT_S: Final = 3.0
-"""The longest wait for the addresses of a host name, in seconds. A DNS server may not answer."""
+"""The timeout for resolving a host name. A DNS server may not respond."""
 DUPLICATE_LIMIT_MS: Final = 500
-"""The wait for other machines that use an address of this machine, in ms."""
+"""The timeout of duplicate address detection."""
 _CLOCK_ERROR: Final = 5
-"""TIME_ERROR: what ntp_adjtime(3) returns if nothing has set the clock."""
+"""TIME_ERROR: what ntp_adjtime(3) returns if the clock is not synchronized."""
 _TIMEX_BYTES: Final = 512
 """More than the size of `struct timex`."""
 
 
 async def collect_facts(file_paths: FilePaths) -> MachineFacts:
-    """Return what this machine knows about itself. The function takes about half a second."""
+    """Collect this machine's facts. This takes about half a second."""
     host_name = socket.gethostname()
     addresses, resolved, facts = await asyncio.gather(
         _own_addresses(), resolve([host_name]), in_thread(_read_facts, file_paths, host_name)
@@ -55,8 +55,8 @@ async def collect_facts(file_paths: FilePaths) -> MachineFacts:
 
 
 def _read_facts(file_paths: FilePaths, host_name: str) -> MachineFacts:
-    """Return the facts that files and programs of this machine tell."""
-    from importlib import metadata  # it loads 30 modules, which the service rarely needs
+    """Return the facts that come from this machine's files and programs."""
+    from importlib import metadata  # it imports 30 modules, which the daemon rarely needs
 
     etcd, problems = _software(file_paths)
     return MachineFacts(
@@ -76,12 +76,12 @@ def _read_facts(file_paths: FilePaths, host_name: str) -> MachineFacts:
 
 
 def wall_time_s() -> float:
-    """Return the time of day in seconds since 1970."""
+    """Return the Unix time."""
     return dt.datetime.now(dt.UTC).timestamp()
 
 
 async def resolve(host_names: Iterable[str]) -> dict[str, tuple[str, ...]]:
-    """Return the addresses of each host name. A name without an address in time is missing."""
+    """Resolve host names to their addresses. Names that fail or time out are omitted."""
     loop = asyncio.get_running_loop()
 
     async def find(host_name: str) -> tuple[str, tuple[str, ...]]:
@@ -122,7 +122,7 @@ def _machine_id() -> str:
 
 
 def _is_clock_synchronised() -> bool:
-    """Return True if a time service keeps the clock right, as the kernel knows it (man 2 adjtimex)."""
+    """Return True if the kernel says that NTP keeps the clock synchronized (man 2 adjtimex)."""
     request = ctypes.create_string_buffer(_TIMEX_BYTES)  # only zeros: change nothing
     return int(ctypes.CDLL(None).ntp_adjtime(request)) != _CLOCK_ERROR
 
@@ -150,7 +150,7 @@ def _reachable() -> list[tuple[Link, InterfaceAddress]]:
 
 
 def largest_packets() -> dict[str, int]:
-    """Return the size of the largest packet for each own address, in bytes."""
+    """Return the MTU for each of this machine's addresses."""
     return {one.address: link.mtu or 1500 for link, one in _reachable()}
 
 
@@ -165,9 +165,9 @@ async def _own_addresses() -> tuple[MachineAddress, ...]:
 
 async def _address(neighbours: Neighbours, link: Link, one: InterfaceAddress) -> MachineAddress:
     used_by = None
-    # A service address can move to another node meanwhile, which would take this probe for a conflict.
+    # A virtual IP can move to another node meanwhile, which would take this probe for a conflict.
     if link.has_neighbours and not one.expires:
-        with contextlib.suppress(OSError):  # only root can ask the network
+        with contextlib.suppress(OSError):  # only root can send this probe
             used_by = await neighbours.probe(link.name, one.address, DUPLICATE_LIMIT_MS)
     return MachineAddress(
         address=one.address,

@@ -1,4 +1,4 @@
-"""Test a machine on which no node runs: the ports that a node needs, and the speed of the disk."""
+"""Test a machine on which no node runs: the ports that a node needs, and the disk's fsync latency."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from quorate.runtime.threads import in_thread
 WRITES: Final = 100
 WRITE_BYTES: Final = 4096
 STORAGE_LIMIT_S: Final = 5.0
-"""The longest wait for an answer of a shared folder or disk, in seconds."""
+"""The timeout for a shared directory or disk."""
 LIMIT_S: Final = 2.0
-"""No write begins after this time, in seconds."""
+"""The maximum duration of the latency test: no write starts after it."""
 
 
 def used_ports(settings: Settings, addresses: Iterable[str]) -> tuple[Problem, ...]:
@@ -33,19 +33,19 @@ def used_ports(settings: Settings, addresses: Iterable[str]) -> tuple[Problem, .
 
 
 async def storage_problems(path: str) -> tuple[Problem, ...]:
-    """Return why a shared folder or disk cannot be a quorum storage: no locks, or no reservations.
+    """Return why a shared directory or disk cannot be quorum storage: no locks, or no reservations.
 
-    A folder gets a small file for a moment. On a disk, nothing is changed.
+    A directory briefly gets a small file. A disk is not modified.
     """
     kind: StorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
     return await quorum_storage_problems(kind, path, limit_s=STORAGE_LIMIT_S)
 
 
 def measure_sync_ms(file_paths: FilePaths) -> float:
-    """Return the mean time in ms until a small write is durable, as etcd writes its log.
+    """Return the mean latency in ms of a small write plus fdatasync, as etcd does for its log.
 
-    The file is in the folder for the state of a node, or where this folder will be made. It is deleted at the end.
-    Return -1 if this user cannot write there.
+    The temporary file is in the node's state directory, or its nearest existing parent. Return -1 if this user cannot
+    write there.
     """
     folder = file_paths.state
     while not folder.is_dir():

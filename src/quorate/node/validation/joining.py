@@ -1,6 +1,6 @@
 """Describe a running cluster to machines that want to join it, so that they are measured together with its nodes.
 
-The nodes need no SSH. They answer at the API, and their sentinels answer packets at the port for heartbeats.
+The nodes need no SSH. They respond through the API, and their sentinels reply to probes on the heartbeat port.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ class RunningCluster(LocalValue, dict=True):
     report: ValidationReport
     """The validation of the nodes."""
     permit: str
-    """The permit with which the sentinels answer, in hexadecimal."""
+    """The permit that makes the sentinels reply to probes, in hexadecimal."""
     ask: Callable[[JoiningCheck], JoiningAnswer]
-    """Sends the request to the cluster. The function blocks, and raises the errors of the client."""
+    """Sends the request to the cluster. It blocks, and raises the client's errors."""
 
     @cached_property
     def nodes(self) -> dict[str, MachineFacts]:
-        """The facts of each node that has answered, with only those addresses that carry heartbeats."""
+        """The facts of each node that has responded, with only the addresses that carry heartbeats."""
         carrying = {network.name for network in self.status.networks if network.role in WITH_HEARTBEATS}
         used = {
             node.name: {address for network, address in node.addresses.items() if network in carrying}
@@ -52,7 +52,10 @@ class RunningCluster(LocalValue, dict=True):
         }
 
     def target(self, name: str, addresses: Mapping[str, str], settings: Settings) -> Target:
-        """Return where packets to a node must go. New machines do not reach its database before they have joined."""
+        """Return the addresses and ports at which to probe a node.
+
+        New machines cannot reach its etcd before joining.
+        """
         api_port = next(node.api_port for node in self.status.nodes if node.name == name)
         return Target(
             host_name=self.nodes[name].host_name,
@@ -63,7 +66,7 @@ class RunningCluster(LocalValue, dict=True):
         )
 
     async def check(self, plan: ProbePlan, machines: Mapping[str, MachineFacts]) -> JoiningAnswer:
-        """Let the nodes send packets to these machines, and ask if the cluster would accept them."""
+        """Have the nodes probe these machines, and check whether the cluster would accept them."""
         requests = {name: self._request(facts) for name, facts in machines.items()}
         return await in_thread(self.ask, JoiningCheck(plan=plan, machines=requests))
 

@@ -1,8 +1,8 @@
-"""Let machines find each other without SSH: people give one command on each machine.
+"""Let machines find each other without SSH: the user runs one command on each machine.
 
-One machine waits, and shows a word for the others. The word has the form of a join token: addresses, the fingerprint of
-a certificate, and a secret. The certificate and the secret exist only for this validation. So nobody can listen, and
-only machines on which somebody has given the command take part.
+One machine waits and shows a token for the others. It has the form of a join token: addresses, a certificate's
+fingerprint, and a secret. The certificate and the secret exist only for this validation. So nobody can eavesdrop, and
+only machines on which the command was run take part.
 """
 
 from __future__ import annotations
@@ -27,17 +27,17 @@ from quorate.node.validation.dialogue import LINE_LIMIT_BYTES
 from quorate.wire.join_token import SECRET_BYTES, JoinToken, encode_token
 
 HELLO_LIMIT_S: Final = 5.0
-"""The longest wait for the secret of a machine that has connected, in seconds."""
+"""How long a connected machine has to send the secret."""
 CONNECT_LIMIT_S: Final = 5.0
 
 
 async def wait_for_machines(
     count: int, own_name: str, endpoints: Iterable[tuple[str, int]], show: Callable[[str], None]
 ) -> dict[str, Conversation]:
-    """Wait until so many other machines have connected, and return them by their host names.
+    """Wait until `count` other machines have connected, and return their sessions by host name.
 
-    `endpoints` has the addresses of this machine, all with the same port. `show` gets the word for the other machines.
-    Raises Refused if the port is in use.
+    `endpoints` has this machine's addresses, all with the same port. `show` is called with the token for the other
+    machines. Raises Refused if the port is in use.
     """
     endpoints = tuple(endpoints)
     port = endpoints[0][1]
@@ -49,7 +49,7 @@ async def wait_for_machines(
         expected, name = f"{secret.hex()} ".encode(), None
         with contextlib.suppress(TimeoutError, OSError, ValueError, EOFError):
             async with asyncio.timeout(HELLO_LIMIT_S):
-                # A line can have megabytes, so none is read from a machine that has not shown the secret.
+                # A line can be megabytes long, so none is read from an unauthenticated client.
                 if hmac.compare_digest(await reader.readexactly(len(expected)), expected):
                     name = (await reader.readline()).decode(errors="replace").strip()
         if name is None or complete.is_set():
@@ -77,7 +77,7 @@ async def wait_for_machines(
 
 
 def _own_certificate() -> tuple[bytes, ssl.SSLContext]:
-    """Return a new certificate in the format DER, and the TLS settings of a server that shows it."""
+    """Return a new certificate in DER format, and a server TLS context that presents it."""
     issued = pki.make_authority("quorate validate")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -89,7 +89,7 @@ def _own_certificate() -> tuple[bytes, ssl.SSLContext]:
 
 
 async def connect(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Connect to the machine that waits, and return when all machines are there. Raises Refused."""
+    """Connect to the waiting machine, and return once all machines have connected. Raises Refused."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname = False

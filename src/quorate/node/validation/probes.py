@@ -1,11 +1,11 @@
-"""Send packets to other machines at the ports of a node, and count the packets that arrive from them.
+"""Send probe packets to other machines on a node's ports, and count the packets that arrive from them.
 
-Each packet begins with the secret of the validation, the number of its sender, the number of the network, and its own
-number. The receiver counts the packet, and answers small packets with the same bytes. So a fault in one direction is
-found in this direction. Packets without the secret get no answer.
+Each packet starts with the validation's secret and the numbers of its sender, its network and itself. The receiver
+counts it, and echoes small packets. So a one-way fault is attributed to the right direction. Packets without the secret
+get no reply.
 
-On a node of a running cluster, the sentinel uses the port. It counts nothing, but answers small and large packets that
-begin with a permit.
+On a node of a running cluster, the sentinel owns the port. It counts nothing, but replies to small and large packets
+that start with a permit.
 """
 
 from __future__ import annotations
@@ -30,21 +30,21 @@ LARGE_PACKETS: Final = 5
 INTERVAL_S: Final = 0.01
 """The time between two packets to the same machine, in seconds."""
 ANSWER_LIMIT_S: Final = 1.0
-"""The wait for answers after the last packet, in seconds."""
+"""How long to wait for replies after the last packet."""
 CONNECT_LIMIT_S: Final = 2.0
 LARGEST_BYTES: Final = 9000
-"""Larger packets are not tested."""
+"""The maximum packet size that is tested."""
 _IP_MTU_DISCOVER: Final = 10
 _IPV6_MTU_DISCOVER: Final = 23
 _NEVER_FRAGMENT: Final = 3
-"""IP_PMTUDISC_PROBE: send packets as large as the interface allows, and let no router split them (man 7 ip)."""
+"""IP_PMTUDISC_PROBE: send packets up to the interface's MTU, and forbid fragmentation (man 7 ip)."""
 _HEAD: Final = struct.Struct(">16sBHH")
 _HEADERS_BYTES: Final = {socket.AF_INET: 28, socket.AF_INET6: 48}
 """The size of the headers of IP and UDP together."""
 
 
 class Listener:
-    """Listens at the ports of a node, counts the packets that arrive, and answers them."""
+    """Listens on a node's ports, and counts and echoes the probe packets that arrive."""
 
     def __init__(self, plan: ProbePlan) -> None:
         self._plan = plan
@@ -88,7 +88,7 @@ class Listener:
 
 
 class _Receiver(asyncio.DatagramProtocol):
-    """Counts and answers the packets that arrive at one address."""
+    """Counts and echoes the packets that arrive at one address."""
 
     def __init__(self, secret: bytes, heard: Counter[tuple[int, int, bool]]) -> None:
         self._secret, self._heard = secret, heard
@@ -113,9 +113,9 @@ async def _hang_up(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> Non
 
 
 async def send_probes(plan: ProbePlan, mtu_of: Mapping[str, int]) -> SentProbes:
-    """Send packets to all other machines over all common networks. The function takes about two seconds.
+    """Probe all other machines over all common networks. This takes about two seconds.
 
-    `mtu_of` has the size of the largest packet for each own address, in bytes.
+    `mtu_of` has the MTU for each of this machine's addresses.
     """
     own = plan.machines[plan.own]
     return SentProbes(
@@ -163,7 +163,7 @@ async def _probe(plan: ProbePlan, receiver: int, network: str, own: str, mtu_of:
 async def _send_datagrams(
     own: str, target: tuple[str, int], make: Callable[[int], bytes], mtu: int
 ) -> dict[int, float]:
-    """Send small and large packets. Return the time until the answer to each packet arrived, in µs."""
+    """Send small and large packets. Return each packet's round-trip time in µs, by packet number."""
     loop = asyncio.get_running_loop()
     sent_s: dict[int, float] = {}
     trips_us: dict[int, float] = {}
@@ -185,7 +185,7 @@ async def _send_datagrams(
 
         receiving = start_task(receive(), "answers to probes")
         large = range(SMALL_PACKETS, SMALL_PACKETS + LARGE_PACKETS)
-        for number in (*large, *range(SMALL_PACKETS)):  # so all answers are here after the last small one
+        for number in (*large, *range(SMALL_PACKETS)):  # so the last small reply is the last of all
             packet = make(number)
             sent_s[number] = loop.time()
             with contextlib.suppress(OSError):

@@ -1,9 +1,8 @@
-"""Try if the reservation of a shared disk keeps other machines out (SCSI-3 persistent reservations).
+"""Test whether a reservation on a shared disk keeps other machines out (SCSI-3 persistent reservations).
 
-One machine reserves the disk. All others must see this reservation, and must be refused. Then each machine removes its
-key. While the disk is reserved, no other machine can write to it. So the trial needs a disk that no machine uses: it is
-not mounted, belongs to no volume group, and has no registered keys. Each machine keeps the disk open, so that nobody
-can mount it during the trial.
+One machine reserves the disk. All others must see the reservation and be refused. Then each machine removes its key. No
+other machine can write to a reserved disk, so the test needs an unused one: not mounted, in no volume group, and
+without registered keys. Each machine keeps the disk open, so that it cannot be mounted during the test.
 """
 
 from __future__ import annotations
@@ -21,9 +20,9 @@ from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.schema.validation import ReservationTrial
 
 COMMAND_LIMIT_S: Final = 5.0
-"""Seconds in which a disk must answer a command."""
+"""The timeout of a SCSI command."""
 _KEY_BITS: Final = 56
-"""The bits of a key that all machines of one validation have in common. The others have the number of the machine."""
+"""The number of key bits that all machines of one validation share. The rest hold the machine's number."""
 
 
 def open_unused(disk: str) -> Disk:
@@ -37,12 +36,12 @@ def open_for_reading(disk: str) -> Disk:
 
 
 def uses_of(paths: Iterable[str]) -> dict[str, str]:
-    """Return what uses each disk among these paths. Folders are left out."""
+    """Return why each disk among these paths is in use, or "". Directories are omitted."""
     return {path: use_of(path) for path in paths if Path(path).is_block_device()}
 
 
 def use_of(disk: str, open_disk: Callable[[str], Disk] = open_unused) -> str:
-    """Return why this disk cannot be reserved for a trial, or an empty text if nothing uses it."""
+    """Return why this disk cannot be reserved for a test, or "" if it is unused."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
             keys = SharedDisk(opened).keys()
@@ -57,12 +56,12 @@ def use_of(disk: str, open_disk: Callable[[str], Disk] = open_unused) -> str:
 
 
 def keys_of(paths: Iterable[str]) -> dict[str, str]:
-    """Return for each disk among these paths which node has reserved it as the quorum storage. Folders get ""."""
+    """Return the reservation key of each disk among these paths, as in `key_of`. Directories get ""."""
     return {path: key_of(path) if Path(path).is_block_device() else "" for path in paths}
 
 
 def key_of(disk: str, open_disk: Callable[[str], Disk] = open_for_reading) -> str:
-    """Return the key that holds the reservation of a disk, without its beat. Return "" if there is none."""
+    """Return the key that holds a disk's reservation, without its renewal counter, or "" if there is none."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
             key = SharedDisk(opened).reservation().key // RENEWALS
@@ -77,12 +76,12 @@ class SharedDisks:
     def __init__(
         self, disks: Iterable[str], secret: str, own: int, open_disk: Callable[[str], Disk] = open_unused
     ) -> None:
-        """Prepare the trial. All machines of one validation have the same `secret`, and each has its number `own`."""
+        """Open the disks. All machines of one validation have the same `secret`; `own` is this machine's number."""
         common = int(secret[: _KEY_BITS // 4], 16) << (64 - _KEY_BITS)
         self._first_key, self._own_key = common | 1, common | (own + 1)
         self._open: dict[str, Disk] = {}
         for disk in disks:
-            with contextlib.suppress(OSError):  # somebody has begun to use the disk
+            with contextlib.suppress(OSError):  # the disk has come into use meanwhile
                 self._open[disk] = open_disk(disk)
 
     def hold(self) -> dict[str, ReservationTrial]:
@@ -90,7 +89,7 @@ class SharedDisks:
         return self._for_each(self._hold)
 
     def attempt(self) -> dict[str, ReservationTrial]:
-        """Return what happens if this machine tries to reserve the disks that the first machine holds."""
+        """Try to reserve the disks that the first machine holds, and return the outcome for each."""
         return self._for_each(self._attempt)
 
     def close(self) -> None:
@@ -119,7 +118,7 @@ class SharedDisks:
         try:
             path.change_key(0, self._own_key)
         except Conflict:
-            return "taken"  # the disk does not tell this machine from another one, which has a key already
+            return "taken"  # the disk cannot distinguish this machine from one that already has a key
         try:
             path.reserve(self._own_key)
         except Conflict:

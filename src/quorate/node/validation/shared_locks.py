@@ -1,7 +1,7 @@
-"""Try if a lock in a shared folder keeps other machines out.
+"""Test whether a lock in a shared directory keeps other machines out.
 
-One machine takes a lock while all others try to take it, too. With some settings of network file systems, each machine
-keeps its locks for itself. Two nodes could then control one quorum storage. The trial deletes its file afterwards.
+One machine takes a lock while all others try to take it too. With some mount options of network file systems, locks are
+local to each machine, and two nodes could control one quorum storage. The test deletes its file afterwards.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ NAME: Final = ".quorate-validation-"
 
 
 class SharedLocks:
-    """Holds or tries the lock in each shared folder. Other paths, such as disks, are left out."""
+    """Holds or tries to take the lock in each shared directory. Other paths, such as disks, are skipped."""
 
     def __init__(self, storage: Iterable[str], secret: str) -> None:
-        """Prepare the trial. All machines of one validation have the same `secret`, and so use the same file."""
+        """All machines of one validation have the same `secret`, and so use the same file."""
         self._files = {path: Path(path) / f"{NAME}{secret[:8]}" for path in storage}
         self._held: list[int] = []
 
     def hold(self) -> None:
-        """Take the locks. A folder that this machine cannot write is left out, because another check reports it."""
+        """Take the locks. A directory that this machine cannot write is skipped; another check reports it."""
         for file in self._files.values():
             with contextlib.suppress(OSError):
                 descriptor = os.open(file, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
@@ -35,7 +35,7 @@ class SharedLocks:
                 take_lock(descriptor)
 
     def attempt(self) -> dict[str, LockTrial]:
-        """Return what happens if this machine tries to take the locks that another machine holds."""
+        """Try to take the locks that another machine holds, and return the outcome for each."""
         return {path: _attempt(file) for path, file in self._files.items() if file.parent.is_dir()}
 
     def close(self) -> None:
@@ -55,7 +55,7 @@ def _attempt(file: Path) -> LockTrial:
     except FileNotFoundError:
         return "other_folder"
     except OSError:
-        return "refused"  # another check reports that this machine cannot use the folder
+        return "refused"  # another check reports that this machine cannot use the directory
     try:
         return "taken" if take_lock(descriptor) else "refused"
     finally:

@@ -1,7 +1,7 @@
-"""Manage the files that a witness host keeps for each cluster: a record, keys, and the data of its database member.
+"""The files that a witness host keeps for each cluster: a record, keys, and its etcd member's data.
 
-`members/<id>` contains the data of the one member that may run. `made/<id>` is written before a member is made, and
-lies outside the data folder. So the witness host can tell a member whose data were lost from a member that never ran.
+`members/<id>` has the data of the one member that may run. `made/<id>` is written before a member is created, outside
+the data directory. So the witness host can tell a member that has lost its data from one that never ran.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class WitnessFolder(LocalValue):
 
     @property
     def pki(self) -> Path:
-        """The folder for the key, the certificate, and the certificates of the cluster's node authority."""
+        """The directory with the key, the certificate, and the certificates of the cluster's node CA."""
         return self.path / "pki"
 
     @property
@@ -38,16 +38,16 @@ class WitnessFolder(LocalValue):
 
     @property
     def log(self) -> Path:
-        """The log file of the database member."""
+        """The etcd member's log file."""
         return self.path / "member.log"
 
     @property
     def seen_log(self) -> Path:
-        """The file with the newest log position of the database member. It lies outside the data of the member."""
+        """The file with the etcd member's newest log position. It is outside the member's data directory."""
         return self.path / "seen-log.json"
 
     def record(self) -> WitnessRecord:
-        """Return the record of the cluster. Raises Refused if the record is damaged."""
+        """Read the cluster's record. Raises Refused if it is corrupt."""
         try:
             return decode(self.record_path.read_bytes(), WitnessRecord, str(self.record_path))
         except (OSError, Damaged) as problem:
@@ -61,7 +61,7 @@ class WitnessFolder(LocalValue):
         write_file(self.record_path, encode(record))
 
     def write_keys(self, answer: WitnessKeys) -> None:
-        """Write the new certificate of this witness host, and the authorities that it accepts. Raises OSError."""
+        """Write this witness host's new certificate, and the CAs that it trusts. Raises OSError."""
         write_file(self.pki / "node-ca.pem", answer.authorities.encode(), mode=0o644)
         write_file(self.pki / "node.pem", answer.certificate.encode(), mode=0o644)
 
@@ -73,41 +73,41 @@ class WitnessFolder(LocalValue):
             return True
 
     def data(self, member: int) -> Path:
-        """Return the folder for the data of the database member with this id."""
+        """Return the data directory of the etcd member with this ID."""
         return self.path / "members" / f"{member:x}"
 
     def kept(self) -> int:
-        """Return the id of the database member whose data are in this folder, or 0 if there are no data."""
+        """Return the ID of the etcd member whose data is in this directory, or 0 if there is none."""
         found = sorted(path.name for path in (self.path / "members").glob("*") if path.suffix != ARCHIVED_SUFFIX)
         return int(found[0], 16) if found else 0
 
     def created_members(self) -> frozenset[int]:
-        """Return the ids of all database members that this witness host has ever made for the cluster."""
+        """Return the IDs of all etcd members that this witness host has ever created for the cluster."""
         return frozenset(int(path.name, 16) for path in (self.path / "made").glob("*") if path.suffix != ".new")
 
     def note_created(self, member: int) -> None:
-        """Record that the database member with this id will be made now. Raises OSError."""
+        """Record that the etcd member with this ID is about to be created. Raises OSError."""
         write_file(self.path / "made" / f"{member:x}", b"")
 
     def archive_data(self, member: int) -> None:
-        """Rename the data of a member that was removed from the database, so that the data are never used again."""
+        """Rename the data directory of a removed etcd member, so that it is never used again."""
         folder = self.data(member)
         if folder.exists():
             folder.rename(folder.with_name(folder.name + ARCHIVED_SUFFIX))
 
 
 def witness_root(file_paths: FilePaths) -> Path:
-    """Return the folder that contains the folders of all clusters of this witness host."""
+    """Return the parent of this witness host's per-cluster directories."""
     return file_paths.root / "var/lib/quorate-witness"
 
 
 def witness_folders(file_paths: FilePaths) -> tuple[WitnessFolder, ...]:
-    """Return the folders of all clusters to which this machine gives a vote."""
+    """Return the directories of all clusters for which this machine is a witness host."""
     return tuple(WitnessFolder(path.parent) for path in sorted(witness_root(file_paths).glob("*/witness.json")))
 
 
 def witness_records(file_paths: FilePaths) -> dict[WitnessFolder, WitnessRecord]:
-    """Return every record that can be read. Damaged records are left out, because they must not harm other clusters."""
+    """Return every readable record. Corrupt ones are skipped, so that they do not affect other clusters."""
     found: dict[WitnessFolder, WitnessRecord] = {}
     for folder in witness_folders(file_paths):
         with contextlib.suppress(Refused):
@@ -116,9 +116,9 @@ def witness_records(file_paths: FilePaths) -> dict[WitnessFolder, WitnessRecord]
 
 
 def find_folder(file_paths: FilePaths, cluster: str) -> WitnessFolder:
-    """Return the folder of a cluster, which `cluster` names by its name or id.
+    """Return the directory of the cluster with this name or ID. Raises Refused if there is none.
 
-    If the record of the cluster is damaged, only its id can be used. Raises Refused if there is no such cluster.
+    If the cluster's record is corrupt, only its ID works.
     """
     records = witness_records(file_paths)
     names = {
@@ -135,11 +135,11 @@ def find_folder(file_paths: FilePaths, cluster: str) -> WitnessFolder:
 
 
 def archive_folder(folder: WitnessFolder) -> Path:
-    """Rename the folder of a cluster, so that this machine is no longer its witness host. Return the new path."""
+    """Archive a cluster's directory, so that this machine is no longer its witness host. Return the new path."""
     number = 1
     while (kept := folder.path.with_name(f"{folder.path.name}.left-{number}")).exists():
         number += 1
-    folder.record_path.rename(folder.record_path.with_suffix(".left"))  # first: only a folder with a record counts
+    folder.record_path.rename(folder.record_path.with_suffix(".left"))  # first: only a directory with a record counts
     folder.path.rename(kept)
     flush_folder(kept)
     flush_folder(kept.parent)

@@ -1,8 +1,8 @@
-"""Prevent the database member of a witness host from voting with an older disk (decision 0130).
+"""Keep a witness host's etcd member from voting with a rolled-back disk (decision 0130).
 
-`core.quorum.member_age` decides if the member may start, as on a node. Nodes exchange the necessary log positions in
-heartbeats. A witness host has no heartbeats, so it uses the API of the nodes. While its member runs, it reports the log
-position of the member to every node. Before the member starts, it asks every node for the newest position.
+`core.quorum.member_age` decides whether the member may start, as on a node. Nodes exchange log positions in heartbeats;
+a witness host has none, so it uses the nodes' API. While its member runs, it reports the log position to every node.
+Before the member starts, it queries every node for the newest position.
 """
 
 from __future__ import annotations
@@ -27,17 +27,14 @@ from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessFolder
 
 ASK_LIMIT_S: Final = 2.0
-"""The time limit for the answer of one node, in seconds."""
+"""The timeout for one node's response."""
 REPORT_INTERVAL_S: Final = 4.0
 WRITE_S: Final = 1.0
-"""Seconds between the moment when etcd has counted a log entry and the report about it.
-
-etcd counts an entry a moment before it has written it to the disk.
-"""
+"""The delay before a log position is reported. etcd counts an entry shortly before writing it to disk."""
 
 
 class WitnessMemberAge:
-    """Compares the log of one database member on a witness host with what the nodes have seen of it."""
+    """Compares the log of a witness host's etcd member with what the nodes have seen of it."""
 
     def __init__(self, folder: WitnessFolder) -> None:
         self._pki = folder.pki
@@ -45,9 +42,9 @@ class WitnessMemberAge:
         self._seen = SeenWitnessLog(folder.seen_log)
 
     async def may_start(self, own: MemberLog, nodes: tuple[WitnessedNode, ...], waited_s: float) -> StartDecision:
-        """Ask all nodes, and decide if the member may start with the log on its disk.
+        """Query all nodes, and decide whether the member may start with the log on its disk.
 
-        `waited_s` is the time since the first node needed the member, in seconds.
+        `waited_s` is the time since a node first needed the member.
         """
         older = lacks_own_entries(own, await self._seen.newest(own, note=False), QUORUM_VOTER)
         if older is not None:
@@ -75,17 +72,17 @@ class WitnessMemberAge:
                     stop()
 
     async def report(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, led: bool) -> bool:
-        """Report the log position of the running member to all nodes. Return False if the member must not run.
+        """Report the running member's log position to all nodes. Return False if the member must not run.
 
-        A virtual machine can be set back while the member runs. If the member has a leader (`led`), it is too late to
-        stop the member.
+        A virtual machine can be rolled back while the member runs. Once the member has a leader (`led`), it is too late
+        to stop it.
         """
         await self._seen.newest(log, note=True)
         heard = await self._ask_all(log, nodes, in_use=True)
         return has_to_stop(log, heard, len(nodes) + 1, led=led) is None
 
     async def _ask_all(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, in_use: bool) -> list[Heard]:
-        """Send the log position to all nodes. Return what the nodes that answer have seen, as if from heartbeats."""
+        """Send the log position to all nodes. Return what the responding ones have seen, as if from heartbeats."""
         answers = await asyncio.gather(*(self._ask(node, log, in_use=in_use) for node in nodes))
         return [
             Heard(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=answer)
@@ -94,7 +91,7 @@ class WitnessMemberAge:
         ]
 
     async def _ask(self, node: WitnessedNode, log: MemberLog, *, in_use: bool) -> MemberLog | None:
-        """Return the newest log position that the node has seen. Return None if the node does not answer."""
+        """Return the newest log position that the node has seen, or None if it does not respond."""
         body = encode(WitnessLog(member=log.member, last_entry=log.last_entry, in_use=in_use))
         try:
             async with asyncio.timeout(ASK_LIMIT_S):

@@ -1,9 +1,9 @@
-"""Set the routes from a witness host to the fabric addresses of the nodes.
+"""Set the routes from a witness host to the nodes' fabric addresses.
 
-There is one route to each node. If a node cannot be reached over its route, the route moves to the next address of the
-node. A witness host has no heartbeats, so it tests a route with a request to the node's database member. The member
-must show the certificate of the node, because another program or machine could answer at this address. No route is set
-if this machine may not set routes, or if a node has no address except its fabric address.
+There is one route to each node. If a node is unreachable over it, the route moves to the node's next address. A witness
+host has no heartbeats, so it tests a route with a request to the node's etcd member. That must present the node's
+certificate, because another program or machine could respond at this address. No route is set if this machine may not
+set routes, or if a node has only its fabric address.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ class WitnessRoutes:
         self._problem_log = ProblemLog("witness")
 
     def close(self) -> None:
-        """Close the socket to the kernel. The routes stay in the kernel."""
+        """Close the netlink socket. The routes stay in the kernel."""
         if self._routes is not None:
             self._routes.close()
 
     async def keep(self, nodes: Iterable[WitnessedNode]) -> None:
-        """Test every node that needs a route, and change the routes of the nodes that do not answer."""
+        """Probe every node that needs a route, and reroute those that do not respond."""
         routed = [node for node in nodes if node.fabric_address not in node.addresses.values()]
         answers = await asyncio.gather(*(self._answers(node) for node in routed))
         for node, answered in zip(routed, answers, strict=True):

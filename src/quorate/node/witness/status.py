@@ -25,13 +25,12 @@ class WitnessedState(Value, frozen=True, kw_only=True):
     state: str
     """What the witness host does for this cluster.
 
-    `votes`: its database member runs. `waiting`: the cluster has not added the member yet, or the nodes have not said
-    yet if the data of the member are the newest. `lacks data`: the data of the member are lost or older than they were.
-    `not served`: no process of the witness host answers. `damaged`: the record or the keys cannot
-    be read. In this case, `cluster_name` is the id of the cluster, and there is no address.
-    """
+    `votes`: its etcd member runs. `waiting`: the cluster has not added the member yet, or the nodes have not yet
+    confirmed that its data is current. `lacks data`: the member's data is lost or was rolled back. `not served`: no
+    witness process responds. `damaged`: the record or the keys are unreadable; `cluster_name` is then the cluster's
+    ID, and there is no address."""
     member: str = ""
-    """The id of the database member whose data are on this machine, in hexadecimal."""
+    """The ID of the etcd member whose data is on this machine, in hexadecimal."""
     nodes: tuple[str, ...] = ()
     problem: str = ""
     """Why the state is `damaged`."""
@@ -44,7 +43,7 @@ class WitnessStates(Value, frozen=True, kw_only=True):
 
 
 class LeftCluster(Value, frozen=True, kw_only=True):
-    """The cluster that this witness host has left, and the folder with its former data."""
+    """The cluster that this witness host has left, and the directory with its archived data."""
 
     cluster_name: str
     kept: str
@@ -56,10 +55,9 @@ async def witness_states(file_paths: FilePaths) -> WitnessStates:
 
 
 async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> LeftCluster:
-    """Let this witness host leave a cluster, and rename the folder of the cluster.
+    """Make this witness host leave a cluster, and archive the cluster's directory.
 
-    Raises Refused if the cluster still counts the vote of this witness host. With `force`, the witness host also leaves
-    if it is not known whether the vote counts.
+    Raises Refused if the cluster still counts its vote. With `force`, it also leaves if that is unknown.
     """
     folder = find_folder(file_paths, cluster)
     state = await _state(folder)
@@ -71,7 +69,7 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
     silent = [node for node in state.nodes if node not in lists]
     nodes_know = len(state.nodes) - len(silent) >= majority_of(len(state.nodes))
     if nodes_know:
-        lists.pop("", None)  # a removed member is started again and again, and still lists itself
+        lists.pop("", None)  # a removed member keeps being restarted, and still lists itself
     if any(lists.values()):
         raise Refused([error("witness_votes", where="cluster", cluster=name)])
     if not nodes_know and not force:
@@ -81,10 +79,10 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
 
 
 async def _nodes_that_list_member(folder: WitnessFolder) -> dict[str, bool]:
-    """Ask each node if the cluster's database has a member of this witness host, and return the answers by node.
+    """Return for each responding node whether it lists an etcd member of this witness host.
 
-    The member itself is also asked; its name is "". A single node may have an old list of members. But a majority of
-    the nodes knows every vote that was given.
+    The member itself is queried too, under the name "". A single node may have a stale member list, but a majority of
+    the nodes knows every vote that was granted.
     """
     record = folder.record()
     own = f"https://{record.address}:{record.peer_port}"

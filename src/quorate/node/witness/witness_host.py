@@ -1,9 +1,9 @@
-"""Run a witness host: one member of the database for each cluster that the machine has joined, and nothing else.
+"""Run a witness host: one etcd member for each cluster that the machine has joined, and nothing else.
 
-`core.quorum.witness_host` decides when a member may run. While there is no member to run, a small server at the
-member's address tells the nodes why. As soon as a node lists a member for this address, the member is made and started.
-The witness host reads the addresses of the nodes from the member's own copy of the database. The witness host has no
-secrets of the cluster and runs no resources.
+`core.quorum.witness_host` decides when a member may run. While none runs, a small status server at the member's address
+tells the nodes why. As soon as a node lists a member for this address, the member is created and started.
+
+The witness host reads the nodes' addresses from its own member. It has no cluster secrets and runs no resources.
 """
 
 from __future__ import annotations
@@ -74,21 +74,20 @@ from quorate.runtime.tasks import first_of, start_supervised, start_task
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
-"""Seconds between two checks whether a node lists a member for this witness host.
+"""Seconds between checks whether a node lists a member for this witness host.
 
-After a member has ended, the small server runs for the same time.
-"""
+After a member has exited, the status server runs for the same time."""
 NODES_S: Final = 10.0
-"""Seconds after which the witness host reads the addresses of the nodes again."""
+"""Seconds between refreshes of the nodes' addresses."""
 END_LIMIT_S: Final = 5.0
-"""Seconds after SIGTERM until a member that still runs is killed."""
+"""Seconds between SIGTERM and SIGKILL for a member."""
 ALONE_LIMIT_S: Final = 2.0
 ASK_PAUSE_S: Final = 0.2
-"""Seconds between two questions to the nodes how new the disk of a member is."""
+"""Seconds between queries to the nodes whether a member's disk is current."""
 
 
 class WitnessedCluster:
-    """Does the work of the witness host for one cluster."""
+    """Runs the witness host's etcd member for one cluster."""
 
     def __init__(self, folder: WitnessFolder, etcd: str) -> None:
         self._folder = folder
@@ -98,13 +97,13 @@ class WitnessedCluster:
         self._tls = MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem")
         self._last_logged = ""
         self._restart = asyncio.Event()
-        """Set if the work must begin again: the keys have changed, or the disk has become older."""
+        """Set if the work must restart: the keys have changed, or the disk was rolled back."""
         self._age = WitnessMemberAge(folder)
         self._needed_at = 0.0
-        """When a node first asked for the member that does not run. 0.0 if no node has asked."""
+        """When a node first tried to reach the member that is not running; 0.0 if none has."""
 
     async def run(self) -> None:
-        """Run the member or the small server until the task is cancelled. Begin again if that is necessary."""
+        """Run the member or the status server, restarting as needed, until the task is cancelled."""
         while True:
             await first_of(self._restart.wait(), self._work())
             self._restart.clear()
@@ -160,7 +159,7 @@ class WitnessedCluster:
     async def _answer_until_change(
         self, peers: Peers, reported_state: str, listed: list[tuple[Member, ...]], former: WitnessHostDecision
     ) -> None:
-        """Tell the nodes why the listed members do not run, until the decision changes or other members are listed."""
+        """Serve why the listed members do not run, until the decision changes or other members are listed."""
         meant = {member.id for member in self._own_members(listed)}
         async with self._status_server(reported_state, meant):
             while True:
@@ -200,9 +199,9 @@ class WitnessedCluster:
         return f"https://127.0.0.1:{self._record.peer_port + 1}"
 
     async def _may_vote(self, member: int) -> bool:
-        """Return False if the disk of the member is older than it was, or has no log of the member.
+        """Return False if the member's disk was rolled back, or has no log of the member.
 
-        Wait for the answers of the nodes. As long as no node needs the member, the wait does no harm.
+        This waits for the nodes' responses, which is harmless as long as no node needs the member.
         """
         try:
             own = await in_thread(read_log_end, self._folder.data(member))
@@ -236,7 +235,7 @@ class WitnessedCluster:
                         await asyncio.sleep(ASK_PAUSE_S)
 
     async def _run_member(self, peers: Peers, member: int, listed: tuple[Member, ...]) -> None:
-        """Run the database member until it ends, or until the task is cancelled."""
+        """Run the etcd member until it exits or the task is cancelled."""
         binary = etcd_binary(self._etcd)
         version = await in_thread(version_of, binary)
         for problem in step_problems(self._record.etcd, self._record.name, version):
@@ -244,8 +243,8 @@ class WitnessedCluster:
             async with self._status_server("waiting"):
                 return await asyncio.sleep(CHECK_INTERVAL_S)
         self._log_once(f"database member {member:x} is running")
-        # Nodes connect from changing addresses. So etcd checks that the cluster's own authority signed a node's
-        # certificate. etcd does not compare the addresses in the certificate with the address of the node.
+        # Nodes connect from changing addresses. So etcd checks that the cluster's CA signed a node's certificate, but
+        # does not match the certificate's addresses against the source address.
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
         self._folder.data(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self._folder.log.open("ab") as output:
@@ -255,7 +254,7 @@ class WitnessedCluster:
         finally:
             await end_owned(process, END_LIMIT_S)
         self._log_once(f"database member {member:x} has ended with status {status}: see {self._folder.log}")
-        # A removed member ends at once. If the disk is older than its successor, only the nodes can make a new member.
+        # A removed member exits immediately. If the disk predates its successor, only the nodes can add a new member.
         forgotten = forgotten_members(self._own_members(await self._listed(peers)), self._folder.created_members())
         async with self._status_server("lacks data" if forgotten else "waiting", forgotten):
             await asyncio.sleep(CHECK_INTERVAL_S)
@@ -281,7 +280,7 @@ class WitnessedCluster:
 
     @contextlib.asynccontextmanager
     async def _status_server(self, reported_state: str, meant: Iterable[int] = ()) -> AsyncIterator[None]:
-        """Run a small server at the member's address, which tells the nodes why no member runs."""
+        """Run a status server at the member's address, which tells the nodes why no member runs."""
         body = encode(WitnessStatus(witness=reported_state, members=tuple(f"{member:x}" for member in meant)))
         head = f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         answer = head.encode() + b"Connection: close\r\n\r\n" + body
@@ -324,7 +323,7 @@ class WitnessedCluster:
     def _node_addresses(self) -> set[str]:
         return {address for node in self._record.nodes for address in (node.fabric_address, *node.addresses.values())}
 
-    # ---------------------------------------------------------------- where the nodes are
+    # ---------------------------------------------------------------- node addresses and keys
 
     async def _maintain_routes(self, routes: WitnessRoutes) -> None:
         """Keep the routes to the nodes working, and read the nodes' addresses and new keys regularly."""
@@ -341,10 +340,7 @@ class WitnessedCluster:
                 await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _renew_keys(self) -> bool:
-        """Get new keys from the cluster if its shared keys were replaced.
-
-        Return True while a replacement is not finished.
-        """
+        """Fetch new keys if the cluster's shared keys were replaced. Return True while that is in progress."""
         answer = await in_thread(ask_for_keys, self._folder, self._record)
         if answer is None:
             return False
@@ -360,7 +356,7 @@ class WitnessedCluster:
         return answer.under_way
 
     async def _learn(self, own: EtcdClient) -> None:
-        """Keep the addresses of the nodes, and the profile and the versions for the next start of the member."""
+        """Save the nodes' addresses, and the profile and versions for the member's next start."""
         prefix = key_prefix(self._record.cluster_id)
         of_nodes, of_cluster = prefix + keys.SPEC_NODE, (prefix + keys.SPEC_CLUSTER).encode()
         request = RangeRequest(key=of_nodes.encode(), range_end=range_end(of_nodes), serializable=True)
@@ -386,7 +382,7 @@ async def serve(file_paths: FilePaths, etcd: str = "") -> int:
     """
     if problems := check_etcd(Settings(etcd=etcd)).problems:
         raise Refused(problems)
-    raise_priority()  # the database members inherit it; without it, a busy machine could cost the clusters this vote
+    raise_priority()  # the etcd members inherit it; without it, a busy machine could cost the clusters this vote
     root = witness_root(file_paths)
     if lock_for_process(root / "lock", ALONE_LIMIT_S) is None:
         log(f"another witness process already uses {root}", "witness")
@@ -416,14 +412,14 @@ def _update_tasks(file_paths: FilePaths, etcd: str, running: dict[str, asyncio.T
         if task.done():
             del running[name]
         elif name not in folders and not task.cancelling():
-            task.cancel()  # `quorate witness leave` has renamed the folder
+            task.cancel()  # `quorate witness leave` has renamed the directory
     for name, folder in folders.items():
         if name not in running:
             running[name] = start_task(_serve_cluster(folder, etcd), f"witness {name}")
 
 
 async def _serve_cluster(folder: WitnessFolder, etcd: str) -> None:
-    """Do the work for one cluster until the task is cancelled. After a problem, log it once and try again."""
+    """Serve one cluster until the task is cancelled. After a problem, log it once and retry."""
     last_logged = ""
     while True:
         try:
@@ -437,10 +433,10 @@ async def _serve_cluster(folder: WitnessFolder, etcd: str) -> None:
 
 
 def ask_for_keys(folder: WitnessFolder, record: WitnessRecord) -> WitnessKeys | None:
-    """Ask the nodes of a cluster for the present keys. Return the first answer, or None if no node answers.
+    """Request the current keys from a cluster's nodes. Return the first response, or None if none responds.
 
-    The witness host and the nodes recognise each other by their public keys, not by an authority. So a machine that was
-    off when the authority was replaced can still ask for keys (decision 0151).
+    The witness host and the nodes authenticate each other by their public keys, not by a CA. So a machine that was off
+    when the CA was replaced can still request keys (decision 0151).
     """
     request = pki.make_request((folder.pki / key_names.NODE_KEY).read_bytes(), record.name).decode()
     body = WitnessKeysRequest(certificate_request=request, key_progress=record.key_progress)

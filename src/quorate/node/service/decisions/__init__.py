@@ -1,1 +1,1 @@
-"""Code that makes the service's decisions, without asyncio, sockets or processes. The simulation runs it, too."""
+"""The daemon's decision logic, free of asyncio, sockets and processes. The simulation runs it too."""

@@ -1,8 +1,8 @@
-"""Decide, as coordinator, which assignments of groups are due, and write them in one guarded transaction.
+"""Decide on the coordinator which group assignments are due, and write them in one guarded transaction.
 
-Decisions depend on the assignments of other groups, for example the number of copies. A transaction without an answer
-can still be executed later. So each transaction is guarded by the one before it (design §4 rule 14). `core.failover`
-decides why a group moves to another node.
+Decisions depend on other groups' assignments, for example through the number of instances. A transaction that got no
+response can still be applied later, so each one is guarded by its predecessor (design §4 rule 14). `core.failover`
+decides why a group moves.
 """
 
 from __future__ import annotations
@@ -30,12 +30,11 @@ from quorate.node.service.decisions.outputs import Decided
 ASSIGNMENTS_PER_COMMIT = 1_000
 GUARDS_PER_COMMIT = 1_500
 BYTES_PER_COMMIT = 768 * 1024
-"""The most bytes that one transaction with assignments may have.
+"""The maximum size of one transaction with assignments.
 
-The database allows 2,048 guards, as many writes, and 1.5 MiB in a transaction. All groups of a lost node should be
-assigned in one transaction. Otherwise their new owners start the first groups at once, and on a busy machine these
-starts delay the next transaction.
-"""
+etcd allows 2,048 guards, as many writes, and 1.5 MiB per transaction. All groups of a lost node should be assigned
+in one. Otherwise the new owners start the first groups immediately, which delays the next transaction on a busy
+machine."""
 
 
 class Coordinator:
@@ -43,26 +42,23 @@ class Coordinator:
 
     def __init__(self, node: int, view: ClusterView, wall_s: Callable[[], float]) -> None:
         self.next_check_s: float | None = None
-        """The time of day, in seconds since 1970, when the first waiting group must be checked again."""
+        """The Unix time at which the first waiting group must be checked again."""
         self._next_maintenance_end_s: float | None = None
-        """The time of day, in seconds since 1970, when the next maintenance of a node ends.
-
-        When the maintenance of a node ends, all groups are checked.
-        """
+        """The Unix time at which the next node maintenance ends. All groups are checked then."""
         self._node = node
         self._view = view
         self._wall_s = wall_s
         self._last_wall_s = 0.0
         self._uptimes = NodeUptimes()
         self._answered_revision = 0
-        """The replica must have reached this revision before assignments are decided again."""
+        """The revision that the cache must reach before assignments are decided again."""
         self._waiting: dict[str, float | None] = {}
         """Groups that wait, and the time when the wait ends, if known. Every decision checks these groups again."""
 
     def answered(self, outcome: Outcome) -> None:
         """Process the outcome of a transaction with assignments.
 
-        If the transaction was refused, its groups are decided again after the replica has changed.
+        If it was rejected, its groups are decided again after the cache has changed.
         """
         if isinstance(outcome, Answered):
             self._answered_revision = outcome.result.position.revision
@@ -140,7 +136,7 @@ class _Transaction:
                 self.guards[keys.member(node)] = Unchanged(keys.member(node), member.revision)
         value = encode(made)
         self.writes[key] = Delete(key) if decision.removes else Put(key, value)
-        if known is None:  # otherwise an assignment could stay behind after its group was deleted
+        if known is None:  # otherwise an assignment could outlive its deleted group
             stored = stored_id(made.group)
             self.guards[keys.SPEC_GROUP + stored] = guard(keys.SPEC_GROUP + stored, view.groups[stored])
         self._size_bytes += len(key) + len(value)
@@ -193,7 +189,7 @@ class NodeUptimes:
         self._joining.clear()
 
     def decision_time(self, view: ClusterView, wall_s: float) -> DecisionTime:
-        """Return all times on which a decision depends that is made now."""
+        """Return all the times on which a decision made now depends."""
         up = view.authority.up()
         up_since = {
             node: (known[0], min(known[1], wall_s))

@@ -1,7 +1,7 @@
-"""Run the groups that are assigned to this incarnation of the node, and report facts about them.
+"""Run the groups that are assigned to this incarnation of the node, and report their status.
 
-This module does not communicate with resource hosts, but returns the commands for resource hosts as outputs. The caller
-tells this module if the lease is valid.
+This module does not talk to resource hosts; it returns their commands as outputs. The caller says whether the lease is
+valid.
 """
 
 from __future__ import annotations
@@ -52,20 +52,15 @@ from quorate.node.service.decisions.outputs import (
 from quorate.node.service.decisions.replicas import Replicas
 
 FACTS_PER_COMMIT = 100
-"""How many facts are written in one transaction.
-
-The database allows 2,048 operations and 1.5 MiB in a transaction.
-"""
+"""The maximum number of status records in one transaction. etcd allows 2,048 operations and 1.5 MiB."""
 TRANSIENT_FACT_DELAY_S = 0.2
-"""Seconds that a passing state of a group must last before it is written into the database.
+"""How long a group's transient state must last before it is written to the store.
 
-Every write wakes all nodes. Without this delay, a group that moves would cause many writes.
-"""
+Every write wakes all nodes. Without this debounce, a moving group would cause many writes."""
 FACTS_PAUSE_S = 0.2
-"""Seconds between two transactions with facts, unless another node waits for a fact.
+"""The minimum interval between status transactions, unless another node waits for a status.
 
-If hundreds of groups start, one transaction for each of them would take more processor time than their programs.
-"""
+If hundreds of groups start, one transaction each would take more CPU time than their programs."""
 
 
 class GroupOwner:
@@ -75,15 +70,13 @@ class GroupOwner:
         self.node = node
         self._wall_s = wall_s
         self.stuck_groups: dict[str, str] = {}
-        """Groups that do not stop, so that this node must end its incarnation.
-
-        The value is the name of the resource that does not stop.
-        """
+        """The groups that do not stop and so force this node to end its incarnation, each with the name of the stuck
+        resource."""
         self.runs: dict[str, GroupRun] = {}
         self.due: dict[str, float] = {}
         """The time when each group must be checked again, in seconds since boot."""
         self.delayed_groups: set[str] = set()
-        """Groups that wait for other groups, or that watch other copies. They are checked again after every change."""
+        """Groups that wait for other groups or monitor other instances. They are rechecked after every change."""
         self._begun: dict[str, int] = {}
         """For each group, the number of the assignment under which it was allowed to start, or was already running."""
         self.all_offline_requested = False
@@ -91,14 +84,14 @@ class GroupOwner:
         self.lease_missed = False
         """True if a group was checked while the lease was not valid. A valid lease starts a check of all groups."""
         self.own_hosts: dict[str, bool] = {}
-        """For each host that runs only one resource: True if it has reported its resources."""
+        """For each dedicated host (one that runs a single resource): True if it has reported its resources."""
         self.replicas = Replicas(node, view)
         self._view = view
         self._facts: dict[str, GroupFact] = {}
         self._transient_until: dict[str, float] = {}
         self._facts_sent: frozenset[str] = frozenset()
         self._facts_revision = 0
-        """The replica must have reached this revision before it shows which facts must still be written."""
+        """The revision that the cache must reach before it shows which status records are still unwritten."""
         self._facts_pause_until = 0.0
         self._online: set[str] = set()
         self._prepared: dict[str, tuple[int, int]] = {}
@@ -116,7 +109,7 @@ class GroupOwner:
             run.contact_lost(resources)
 
     def host_lost(self, resources: frozenset[str]) -> None:
-        """Record that the host of these resources has ended."""
+        """Record that the host of these resources has died."""
         for group, run in self.runs.items():
             if resources & run.resources.keys():
                 run.host_lost(resources)
@@ -133,7 +126,7 @@ class GroupOwner:
     def run(
         self, group: str, now: float, incarnation: str, order: StartOrder, *, lease_valid: bool, up: bool
     ) -> list[Output]:
-        """Run the group if it is assigned to this incarnation of the node. Otherwise end its running resources."""
+        """Run the group if it is assigned to this incarnation of the node. Otherwise terminate its resources."""
         self.due.pop(group, None)
         known = self._view.assignments.get(group)
         if known is None:
@@ -197,8 +190,8 @@ class GroupOwner:
         written = self._view.facts.get((self.node, group))
         self._facts.pop(group, None)
         if written is None or written.record != fact:
-            # Only the coordinator must react to a request to move a group. So this node need not report at once that it
-            # has seen the request, too.
+            # Only the coordinator must react to a move request, so this node need not report immediately that it has
+            # seen it too.
             only_intent_differs = (
                 intent is not None and intent.record.move is not None and _same_but_intent(written, fact)
             )
@@ -212,7 +205,7 @@ class GroupOwner:
         return [*needed, *(HostCommand(group, command) for command in commands), *self._settled(group, run)]
 
     def _needs_reset(self, run: GroupRun, now: float, wall_s: float) -> str:
-        """Return the resource whose hanging disk is a reason to reset this node now, or an empty string."""
+        """Return the resource whose hung disk requires a reset of this node now, or ""."""
         group = run.group
         if not (hanging := run.resource_with_hanging_disk(self._view.resources_of.get(group, {}))):
             run.reset_due_at = None
@@ -225,10 +218,9 @@ class GroupOwner:
         return ""
 
     def _may_begin(self, run: GroupRun, assignment: Assignment, order: StartOrder, now: float) -> bool:
-        """Return True if the group may start now, because it does not have to wait for other groups.
+        """Return True if the group may start now, because it need not wait for other groups.
 
-        After this method has returned True, it does not check the group again until the group's next start (behaviours
-        03 §11 to §13).
+        Once this has returned True, the group is not checked again until its next start (behaviours 03 §11 to §13).
         """
         group, spec = run.group, self._view.groups.get(run.group)
         self.delayed_groups.discard(group)
@@ -241,7 +233,7 @@ class GroupOwner:
             return True
         move = self._view.intent(group).move
         if move is not None and move.is_decided_at_once:
-            # The coordinator decides about the move at once, and could undo a start here (behaviours 03 §6.2).
+            # The coordinator decides on the move immediately, and could undo a start here (behaviours 03 §6.2).
             return False
         wait = order.wait_of(spec.record, self._starting_here())
         if wait is None:
@@ -253,16 +245,16 @@ class GroupOwner:
         return False
 
     def _starting_here(self) -> int:
-        """Return how many groups are starting here; 0 if their number is not limited, because counting takes long."""
+        """Return how many groups are starting here, or 0 if there is no limit, because counting is slow."""
         if not self._view.cluster_spec.start_limit:
             return 0
         begun = (self.runs[other] for other in self._begun if other in self.runs and other != CORE_GROUP)
         return sum(1 for other in begun if other.has_pending_changes())
 
     def _resume(self, run: GroupRun, assignment: Assignment, now: float) -> None:
-        """Continue from the last written fact if a former service of this incarnation ran the group.
+        """Resume from the last written status if a previous daemon of this incarnation ran the group.
 
-        Otherwise, take over only how long its resources took to start and to stop.
+        Otherwise, only restore how long its resources took to start and to stop.
         """
         written = self._view.facts.get((self.node, run.group))
         former = (written.record.incarnation, written.record.number) if written is not None else None
@@ -274,19 +266,13 @@ class GroupOwner:
             run.recall_durations(last_durations(self._view, run.group))
 
     def _unreported_host(self, spec: ResourceSpec) -> str:
-        """Return the name of the resource's own host if the resource may run there and the host has not reported yet.
-
-        Return "" if no such report is missing.
-        """
+        """Return the name of the resource's dedicated host if it may run there and that has not reported, or ""."""
         own = own_host_of(spec)
         needed = host_of(spec) != SHARED or own in self.own_hosts
         return own if needed and not self.own_hosts.get(own, False) else ""
 
     def _report(self, group: str, fact: GroupFact, now: float, *, transient: bool) -> None:
-        """Write the fact about a group with the next transaction.
-
-        If the state of the group is about to change anyway, check the group again later instead.
-        """
+        """Queue a group's status for the next transaction. If its state is transient, recheck it later instead."""
         if not transient:
             self._transient_until.pop(group, None)
             self._facts[group] = fact
@@ -299,7 +285,7 @@ class GroupOwner:
             self._facts[group] = fact
 
     def _end_foreign_group(self, group: str, *, end: bool) -> list[Output]:
-        """End what still runs on this node of a group that was deleted or belongs to another node."""
+        """Terminate what still runs here of a group that was deleted or belongs to another node."""
         self.stuck_groups.pop(group, None)
         run = self.runs.get(group)
         commands = run.end() if run is not None and end else ()
@@ -356,19 +342,18 @@ class GroupOwner:
         best = place(self._view, spec, "failover", owner=assignment.owner, without=without).best
         return best is not None and best.node == self.node
 
-    # ---------------------------------------------------------------- facts
+    # ---------------------------------------------------------------- status
 
     @property
     def has_facts(self) -> bool:
-        """True if changed facts must still be written."""
+        """True if changed status records are waiting to be written."""
         return bool(self._facts)
 
     def report_facts(self, now: float) -> CommitRequest | None:
-        """Return the transaction that writes the changed facts, or None if there is none now.
+        """Return the transaction that writes the changed status records, or None if none is due.
 
-        The transaction is guarded by this node's record as up in this incarnation (rule 14), and by each fact that it
-        replaces. The facts are guarded, because the database can execute a transaction after its sender has given up.
-        Such a late transaction must not replace newer facts.
+        It is guarded by this incarnation's membership record (rule 14), and by each status that it replaces. etcd can
+        apply a transaction after its sender has given up, and such a late one must not overwrite a newer status.
         """
         view = self._view
         me = view.authority.members.get(self.node)
@@ -392,9 +377,9 @@ class GroupOwner:
         return CommitRequest(purposes.ReportGroups(), tuple(guards), writes)
 
     def facts_answered(self, outcome: Outcome) -> None:
-        """Process the outcome of a transaction with facts.
+        """Process the outcome of a status transaction.
 
-        The groups of the transaction are checked again, which shows the facts that must still be written.
+        Its groups are rechecked, which finds what is still unwritten.
         """
         if isinstance(outcome, Answered):
             self._facts_revision = outcome.result.position.revision

@@ -1,9 +1,9 @@
-"""Make all decisions of the service: take inputs, and return orders, requests and commands as outputs.
+"""Make all decisions of the daemon: take inputs, and return orders, requests and commands as outputs.
 
-`ServiceDecisions` combines `core.authority.membership` with the work for groups as coordinator and as owner. The class
-uses no asyncio, sockets or processes. `node.service` runs the decisions with asyncio, and the simulator runs them
-step by step. Both callers execute the outputs and return the outcomes of requests. Most inputs are only stored,
-and `step` then checks everything that has changed.
+`ServiceDecisions` combines `core.authority.membership` with the coordinator's and the owner's work on groups. It uses
+no asyncio, sockets or processes. `node.service` runs it with asyncio, and the simulator runs it step by step. Both
+execute the outputs and feed back the outcomes of requests. Most inputs are only stored; `step` then checks everything
+that has changed.
 """
 
 from __future__ import annotations
@@ -40,19 +40,18 @@ from quorate.node.service.decisions.node_facts import lapses_fact, paths_fact, s
 from quorate.node.service.decisions.outputs import Output, ReplicaOrder, StoreRequest
 
 QUIET_STEP_S: Final = 1.0
-"""The longest time between two steps in seconds. Often, nothing changes for hours."""
+"""The maximum interval between two steps. Often nothing changes for hours."""
 PATIENCE: Final = (1, 1, 2, 4)
-"""The factors for the time limit of a transaction and of its repetitions (decision 0269).
+"""The timeout multipliers for a transaction and its retries (decision 0269).
 
-An election loses the first two attempts at most. After that, the database is slow, and each attempt makes it slower.
-"""
+An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower."""
 
 
 class ServiceDecisions:
-    """Makes the decisions of the service.
+    """Makes the daemon's decisions.
 
-    Pass inputs, call `step`, then `take` the outputs and wait until `deadline`. After a report of the sentinel, a step
-    is only necessary if `needs_step` says so.
+    Pass inputs, call `step`, then `take` the outputs and wait until `deadline`. After a report from the sentinel, a
+    step is needed only if `needs_step` says so.
     """
 
     def __init__(
@@ -87,12 +86,12 @@ class ServiceDecisions:
         """Every path to every other node, as the sentinel last reported."""
         self._claimed_twice: tuple[int, ...] = ()
         self._paths_reported = True
-        """True if the database has the paths as they were last measured."""
+        """True if the store has the paths as they were last measured."""
         self._paths_due_at = self._suspected_at = 0.0
         self._outputs: list[Output] = []
         self._requests: dict[int, Request] = {}
         self._unanswered: dict[purposes.Purpose, int] = {}
-        """For each purpose: how many of its last transactions got no answer in time."""
+        """For each purpose, how many of its last transactions timed out."""
         self._next_id = 0
         self._order: Order | None = None
         self._led = False
@@ -100,7 +99,7 @@ class ServiceDecisions:
         self._next_reset_at: float | None = None
         """The time when the next watchdog has certainly reset its machine, in seconds since boot."""
         self._repeat_step = False
-        """True if the last decision changes the order to the sentinel. The next step then follows at once."""
+        """True if the last decision changes the order to the sentinel. The next step then follows immediately."""
         self._full_read: Answered | None = None
 
     # ---------------------------------------------------------------- inputs
@@ -116,7 +115,7 @@ class ServiceDecisions:
             self.view.touched_all = True
         self.membership.adopt(report)
         if report.order is not None and report.order.incarnation:
-            self._takes_groups = True  # this incarnation is older than this service, so *stopping* was meant for it
+            self._takes_groups = True  # this incarnation predates this daemon, so *stopping* was meant for it
         self._own_lapses.note(report, self._wall_s())
         note_suspended(self.view, self.node, report)
         self.sentinel_report = report
@@ -128,9 +127,9 @@ class ServiceDecisions:
         self.paths, self._claimed_twice, self._paths_reported = paths, duplicate_nodes, False
 
     def read_all(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
-        """Apply a full read of the database to the replica. If `sent_at` is given, the read can also renew the lease.
+        """Load a full read of the store into the cache. With `sent_at`, the read can also renew the lease.
 
-        A new service of a node that is alone has no time for a second read to renew its lease (rule 3).
+        A new daemon on a node that is alone has no time for a second read to renew its lease (rule 3).
         """
         items = tuple(items)
         self.view.reset(position, items)
@@ -138,11 +137,11 @@ class ServiceDecisions:
             self._full_read = Answered(sent_at, Snapshot(position, items))
 
     def watched(self, position: Position, changes: Iterable[Change]) -> None:
-        """Apply changes that the watch of the database delivered."""
+        """Apply changes from the store's watch to the cache."""
         self.view.apply(position, changes)
 
     def outcome(self, request_id: int, outcome: Outcome, now: float) -> None:
-        """Process the outcome of a request to the database."""
+        """Process the outcome of a store request."""
         request = self._requests.pop(request_id, None)
         if request is None:
             return
@@ -166,7 +165,7 @@ class ServiceDecisions:
             case purposes.ReportNode("paths"):
                 self._paths_due_at = 0.0  # a further report waits for a turn of its own
             case purposes.ClearStopping() | purposes.CountFailures() | purposes.RecordResets() | purposes.ReportNode():
-                pass  # the watch of the database shows the result
+                pass  # the store's watch shows the result
 
     def host_state(
         self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
@@ -175,7 +174,7 @@ class ServiceDecisions:
         self._group_owner.host_state(group, resource, state, detail, flags)
 
     def host_connected(self, resources: frozenset[str]) -> None:
-        """Record that a host of these resources has connected. It must be told again what their replicas do."""
+        """Record that a host of these resources has connected. It must get the orders for their replicas again."""
         self._replicas.forget(resources)
 
     def replica_state(self, resource: str, state: ReplicaState) -> None:
@@ -183,7 +182,7 @@ class ServiceDecisions:
         self._replicas.reported(resource, state)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
-        """Return the specification that the resource host must use for this resource at present."""
+        """Return the spec that the resource host must currently use for this resource."""
         run = self.runs.get(spec.group)
         return run.spec_for_host(spec) if run is not None else spec
 
@@ -196,27 +195,27 @@ class ServiceDecisions:
         self._replicas.forget(resources)
 
     def host_lost(self, resources: frozenset[str]) -> None:
-        """Record that the host of these resources has ended."""
+        """Record that the host of these resources has died."""
         self._group_owner.host_lost(resources)
 
     def update_shared_host(self, *, ready: bool) -> None:
-        """Record if the shared host has reported its resources.
+        """Record whether the shared host has reported its resources.
 
-        If the connection to the shared host is lost, only the admission of this node is delayed.
+        Losing the connection to the shared host only delays this node's admission.
         """
         self._shared_host_ready = ready
         self.membership.can_host = ready and self._keys_known
 
     def wait_for_keys(self, *, known: bool) -> None:
-        """Record if this node has asked the other nodes for newer shared keys. Before that, it asks for no admission.
+        """Record whether this node has requested newer shared keys from the others. Until then, it does not join.
 
-        The database that answers first can be that of an evicted machine.
+        The first store that responds could be an evicted machine's.
         """
         self._keys_known = known
         self.membership.can_host = known and self._shared_host_ready
 
     def update_own_host(self, host: str, *, known: bool) -> None:
-        """Record if a resource's own host has reported its resources, or if the connection to it was lost."""
+        """Record whether a dedicated host has reported its resources, or the connection to it was lost."""
         self._group_owner.own_hosts[host] = known
 
     def is_command_valid(self, command: BringOnline, now: float) -> bool:
@@ -267,7 +266,7 @@ class ServiceDecisions:
         return one is not None and one.known and one.state not in STOPPED_STATES
 
     def forget_own_host(self, host: str) -> None:
-        """Forget a resource's own host that has ended. No resource ran in this host."""
+        """Forget a dedicated host that was stopped. No resource was running in it."""
         self._group_owner.own_hosts.pop(host, None)
 
     def take_all_offline(self) -> None:
@@ -343,7 +342,7 @@ class ServiceDecisions:
 
     @property
     def deadline(self) -> float | None:
-        """The time at which the next step is due, in seconds since boot. None if no step is due."""
+        """When the next step is due, in seconds since boot, or None."""
         return self._due
 
     def needs_step(self, now: float) -> bool:
@@ -356,10 +355,7 @@ class ServiceDecisions:
         return self._due is not None and self._due <= now
 
     def _has_nothing_to_do(self, report: Report, now: float) -> bool:
-        """Return True if this service waits for nothing.
-
-        Otherwise, some rules measure time, and need a step in each heartbeat interval.
-        """
+        """Return True if the daemon waits for nothing. Otherwise some rules need a step in each heartbeat interval."""
         view, authority = self.view, self.view.authority
         return (
             self.is_up
@@ -408,7 +404,7 @@ class ServiceDecisions:
             self._ask(CommitRequest(purposes.RecordResets(), guards, writes))
 
     def _write_own_facts(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
-        """Write this node's own facts: software, watchdog, lapses and paths (rule 14: only while it is up)."""
+        """Write this node's status: software, watchdog, lapses and paths (rule 14: only while it is up)."""
         if not self.is_up:
             return
         incarnation = self.membership.incarnation
@@ -434,10 +430,10 @@ class ServiceDecisions:
                 self._ask(request)
 
     def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
-        """Return False while other nodes report their paths, or while this node needs the database for its lease."""
+        """Return False while other nodes report their paths, or while this node needs the store for its lease."""
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
-            self._paths_due_at = now  # the coordinator needs the paths to resolve a cut
+            self._paths_due_at = now  # the coordinator needs the paths to resolve a partition
         self._paths_due_at = self._paths_due_at or now + paths_turn_s(self.view, self.node, timings)
         is_lease_safe = purposes.RenewLease() not in busy and report.lease_until - now > timings.lease_s / 2
         return now >= self._paths_due_at and is_lease_safe
@@ -452,7 +448,7 @@ class ServiceDecisions:
             self._outputs += self._group_owner.run(group, now, incarnation, order, lease_valid=lease_valid, up=up)
             self._outputs += self._group_owner.prepare(group)
             if not lease_valid and replicated_resource(self.view, group) is not None:
-                self._group_owner.lease_missed = True  # its replica must be checked again, also if it only stands by
+                self._group_owner.lease_missed = True  # its replica must be rechecked, even as a standby
             if replicated_resource(self.view, group) is not None and (until := self._replicas.patient_until(now)):
                 self._group_owner.due[group] = min(until, self._group_owner.due.get(group, until))
             for wanted in self._replicas.step(group, now, incarnation, busy) if up and lease_valid else ():
@@ -490,7 +486,7 @@ class ServiceDecisions:
         outputs, self._outputs = self._outputs, []
         return outputs
 
-    # ---------------------------------------------------------------- for others
+    # ---------------------------------------------------------------- queries
 
     @property
     def left(self) -> bool:
@@ -499,24 +495,21 @@ class ServiceDecisions:
 
     @property
     def is_up(self) -> bool:
-        """True if the database lists this incarnation of the node as up."""
+        """True if the store lists this incarnation of the node as up."""
         return self.membership.is_up(self.view.authority)
 
     @property
     def runs(self) -> dict[str, GroupRun]:
-        """The groups that run on this node, or are being ended."""
+        """The groups that are running or being terminated on this node."""
         return self._group_owner.runs
 
     @property
     def being_stopped(self) -> bool:
-        """True if this node's intent is *stopping*, and was written for the node's present incarnation."""
+        """True if this node's intent is *stopping*, and was written for its current incarnation."""
         return self._takes_groups and self.view.node_intent(self.node).stopping
 
     def clear_stopping(self) -> None:
-        """Remove *stopping* from the intent of a node that starts.
-
-        The removal is repeated until the replica shows it.
-        """
+        """Remove *stopping* from a starting node's intent. The write is retried until the cache shows it."""
         known = self.view.node_intents.get(self.node)
         if self._takes_groups or known is None or not known.record.stopping:
             self._takes_groups = True  # from now on, *stopping* is meant for this incarnation

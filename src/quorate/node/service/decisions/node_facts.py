@@ -1,7 +1,7 @@
-"""Write what a node reports about itself: its software, its watchdog, its lapses, and which nodes it hears.
+"""Build the writes of a node's own status: its software, watchdog, lapses, and which nodes it hears.
 
-A fact that is already in the database is not written again. A fact is written only if the node is up in this
-incarnation (design §4 rule 14) and the former fact has not changed.
+An unchanged status is not written again. A write succeeds only if the node is up in this incarnation (design §4 rule
+14) and the previous status has not changed.
 """
 
 from __future__ import annotations
@@ -23,18 +23,18 @@ from quorate.model.versions import Software
 
 
 def software_fact(view: ClusterView, node: int, ours: Software) -> CommitRequest | None:
-    """Report the software of this node, as soon as the database has its first content."""
+    """Return the write of this node's software status, once the store is initialized."""
     return _fact(view, node, "software", view.software.get(node), ours) if view.cluster is not None else None
 
 
 def watchdog_fact(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
-    """Report that this incarnation has a watchdog, as soon as it is armed."""
+    """Return the write that says that this incarnation has a watchdog, once it is armed."""
     ours = WatchdogFact(incarnation=incarnation, timeout_s=armed_s)
     return _fact(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
 
 
 def lapses_fact(view: ClusterView, node: int, ours: LapsesFact | None) -> CommitRequest | None:
-    """Report a suspension or a stall of this node."""
+    """Return the write that reports a suspension or a stall of this node."""
     return _fact(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
 
 
@@ -45,9 +45,9 @@ def paths_fact(
     not_hearing_us: frozenset[int],
     duplicate_nodes: tuple[int, ...],
 ) -> CommitRequest | None:
-    """Report which nodes this node hears on each network. Report nothing before the networks and their paths are known.
+    """Return the write of which nodes this node hears on each network; None until networks and paths are known.
 
-    `not_hearing_us` are the nodes that this node hears, but that report that they do not hear this node.
+    `not_hearing_us` are the nodes that this node hears, but that report not hearing it.
     """
     member = view.authority.members.get(node)
     networks = {known.record.name: known.record.id for known in view.networks.values()}
@@ -83,7 +83,7 @@ def _fact(
     known: Known[Software] | Known[WatchdogFact] | Known[PathsFact] | Known[LapsesFact] | None,
     ours: Value,
 ) -> CommitRequest | None:
-    """Return the request that writes a fact; None if the fact is in the database already."""
+    """Return the request that writes a status, or None if the store already has it."""
     member, key = view.authority.members.get(node), keys.fact(node, kind)
     if member is None or (known is not None and known.record == ours):
         return None

@@ -1,4 +1,4 @@
-"""Define the outputs of the service's decisions. `node.service` and the simulator execute these outputs."""
+"""The outputs of the daemon's decisions. `node.service` and the simulator execute them."""
 
 from __future__ import annotations
 
@@ -13,55 +13,55 @@ from quorate.model.resources.workload import Assignment, ResourceSpec
 from quorate.wire.host_names import OWN_PREFIX
 
 SHARED = "shared"
-"""The name of the host in which resources run together."""
+"""The name of the resource host that resources share by default."""
 
 
 class StoreRequest(LocalValue):
-    """Asks the caller to execute a request to the database, and to call `outcome` with the same `id`."""
+    """An output: execute a store request, and call `outcome` with the same `id`."""
 
     id: int
     request: Request
     patience: int = 1
-    """The factor for the time limit of a transaction. It grows while the database answers too late."""
+    """The multiplier for the transaction's timeout. It grows while the store keeps timing out."""
 
 
 class HostCommand(LocalValue):
-    """Asks the caller to send a command to the host of a resource of the group."""
+    """An output: send a command to the host of one of the group's resources."""
 
     group: str
     command: Command
 
 
 class ReplicaOrder(LocalValue):
-    """Asks the caller to tell the host of a replicated resource what its replica must do now."""
+    """An output: send the next step for its replica to the host of a replicated resource."""
 
     spec: ResourceSpec
     step: Open | Close | Seal | Follow | Rebuild | Create | Adopt | UseSetting
     number: int = 0
-    """If the step tells the primary to use another setting: the number by which its confirmation is recognised."""
+    """For a step that changes the primary's setting, the number that identifies its confirmation."""
 
 
 class Prepare(LocalValue):
-    """Asks the caller to tell the resource hosts that a group may soon come online on this node."""
+    """An output: notify the resource hosts that a group may soon come online on this node."""
 
     group: str
 
 
 class NeedHost(LocalValue):
-    """Asks the caller to connect to a host that runs only one resource and has not reported yet."""
+    """An output: connect to a dedicated host that has not reported yet."""
 
     host: str
 
 
 class Settled(LocalValue):
-    """Reports that a group of this node has reached its desired state (`online` is True), or has left this state."""
+    """An output: a group on this node has reached its desired state (`online` is True), or has left it."""
 
     group: str
     online: bool
 
 
 class Decided(LocalValue):
-    """Reports that the coordinator requests an assignment, for the log and for explanations."""
+    """An output for the log and for explanations: the coordinator requests an assignment."""
 
     assignment: Assignment
 
@@ -87,5 +87,5 @@ def host_of(spec: ResourceSpec) -> str:
 
 
 def own_host_of(spec: ResourceSpec) -> str:
-    """Return the name of the host that runs only this resource while `separate_monitor` is set."""
+    """Return the name of the dedicated host that runs only this resource while `separate_monitor` is set."""
     return f"{OWN_PREFIX}{spec.id[:8]}"

@@ -1,4 +1,4 @@
-"""Decide what the replicas on this node do, record that, and report what they have (decision 0202).
+"""Decide and record what this node's replicas do, and report their status (decision 0202).
 
 `core.replication` has the rules. This module applies them to the replicated resources of all groups of which this node
 is a possible owner.
@@ -39,33 +39,33 @@ from quorate.model.resources.workload import Assignment, ResourceSpec, should_be
 from quorate.node.service.decisions.outputs import ReplicaOrder
 
 REPORT_INTERVAL_S: Final = 5.0
-"""Seconds between two reports of a position while nobody waits for it. They show the lag, and old disks."""
+"""Seconds between reports of a position that nobody waits for. They reveal lag and outdated disks."""
 RECONNECT_S: Final = 10.0
-"""Seconds after a suspension in which a primary gives up no replica. The connections have timed out meanwhile."""
+"""Seconds after a suspension in which a primary drops no replica: their connections have timed out meanwhile."""
 
 
 class Replicas:
-    """Runs the replicas of this node, also those that only stand by."""
+    """Runs this node's replicas, including standbys."""
 
     def __init__(self, node: int, view: ClusterView) -> None:
         self._node = node
         self._view = view
         self._states: dict[str, ReplicaState] = {}
         self._steps: dict[str, object] = {}
-        """The last step that each host was told."""
+        """The last step sent for each replica."""
         self._orders: dict[str, tuple[int, Setting]] = {}
         """The number and the setting of the last order to each primary."""
         self._reported_at: dict[str, float] = {}
         self._highest: dict[tuple[str, str], Position] = {}
-        """The highest position that a host has reported, by resource and identity of the data. Only some of these
-        reports are written to the database."""
+        """The highest position that a host has reported, by resource and data identity. Only some of these reports
+        are written to the store."""
         self._given_up: set[str] = set()
-        """Resources whose copy on this node may be deleted, because the database has answered that it is incomplete."""
+        """The resources whose local data may be deleted, because the store has recorded it as incomplete."""
         self._patient_until = 0.0
-        """Until when the primaries wait for replicas that have not connected again, in seconds since boot."""
+        """Until when the primaries wait for replicas to reconnect, in seconds since boot."""
 
     def resumed(self, now: float, frozen: Collection[str]) -> None:
-        """Note that this node has resumed the `frozen` groups. The replicas of all other groups have ended."""
+        """Record that this node has resumed the `frozen` groups. The replicas of all other groups were killed."""
         self._patient_until = now + RECONNECT_S
         for resource in list(self._steps):
             known = self._view.resources.get(resource)
@@ -73,7 +73,7 @@ class Replicas:
                 del self._steps[resource]
 
     def patient_until(self, now: float) -> float | None:
-        """Return when the replicas must be checked again after a suspension; None if that time has passed."""
+        """Return when the reconnect period after a suspension ends, or None if it is over."""
         return self._patient_until if now < self._patient_until else None
 
     def reported(self, resource: str, state: ReplicaState) -> None:
@@ -82,13 +82,13 @@ class Replicas:
         state = replace(state, data=state.data and identity(state.data, state.adoption))
         if known is not None and self._states.get(resource) != state:
             if self._has_lost_new_copy(resource, state):
-                del self._steps[resource]  # the same order must be given again
+                del self._steps[resource]  # the same order must be sent again
             self._states[resource] = state
             self._highest[resource, state.data] = max(state.position, self._highest.get((resource, state.data), ()))
             self._view.touched.add(known.record.group)
 
     def _has_lost_new_copy(self, resource: str, state: ReplicaState) -> bool:
-        """Return True if a replica has finished its last order, which was a copy, and needs the next copy already."""
+        """Return True if a replica has finished a full resync as its last order, and already needs another."""
         before, known = self._states.get(resource), self._view.replication.get(resource)
         if before is None or known is None or not isinstance(self._steps.get(resource), Rebuild):
             return False
@@ -106,7 +106,7 @@ class Replicas:
             self._orders.pop(resource, None)
 
     def promotion(self, spec: ResourceSpec, incarnation: str) -> Promotion | None:
-        """Return how the replica begins as primary; None if it must not begin."""
+        """Return the parameters with which the replica starts as primary, or None if it must not."""
         known, state = self._view.replication.get(spec.id), self._states.get(spec.id)
         if known is None or state is None:
             return None
@@ -120,7 +120,7 @@ class Replicas:
     def step(
         self, group: str, now: float, incarnation: str, busy: frozenset[purposes.Purpose]
     ) -> Iterator[ReplicaOrder | CommitRequest]:
-        """Yield what the hosts must be told about the replicas of a group, and what must be written."""
+        """Yield the orders for the hosts of a group's replicas, and the transactions to write."""
         assignment = self._view.assignments.get(group)
         for spec in self._view.resources_of.get(group, {}).values():
             state = self._states.get(spec.id)
@@ -148,7 +148,7 @@ class Replicas:
                         pass
                     case UseSetting(setting=setting):
                         last, _ = self._orders.get(spec.id, (0, setting))
-                        number = max(last + 1, int(now * 1000))  # higher than those of a former service
+                        number = max(last + 1, int(now * 1000))  # higher than those of a previous daemon
                         self._orders[spec.id], self._steps[spec.id] = (number, setting), wanted
                         yield ReplicaOrder(spec, wanted, number)
                     case _ if self._steps.get(spec.id) != wanted:
@@ -156,7 +156,7 @@ class Replicas:
                         yield ReplicaOrder(spec, wanted)
                     case _:
                         pass
-            # The last position of a stopped primary is written at once, so that an older copy is always noticed.
+            # A stopped primary's last position is written immediately, so that rolled-back data is always noticed.
             is_stopped = assignment.record.owner == self._node and state.in_force is None
             asked = is_stopped or assignment.record.phase == "choose"
             request = self._report(spec, state, incarnation, now, asked=asked)
@@ -169,7 +169,7 @@ class Replicas:
         """Yield the next step of a replica, or the record that must be written first."""
         known = self._view.replication.get(spec.id)
         leads = (assignment.owner, assignment.incarnation, assignment.phase) == (self._node, incarnation, "run")
-        # Before a disk stops, what is on it must stop. That writes, and would wait for ever for a replica that is lost.
+        # Before a disk stops, its users must stop. They write, and would wait forever for a lost replica.
         stops = (assignment.owner, assignment.incarnation, assignment.phase) == (self._node, incarnation, "stop")
         if known is not None and known.record.adoption is not None and known.record.adoption.node == self._node:
             yield from self._adopting(spec, assignment, known.record, state, incarnation)
@@ -233,7 +233,7 @@ class Replicas:
             yield rebuild
             return
         if self._steps.get(spec.id) == rebuild and not state.fits:
-            return  # the host is about to get the new copy, or works on it
+            return  # the host is about to resync, or is already doing so
         fact = self._fact(spec, state, incarnation)
         match replica_step(self._node, assignment, record, fact, fits=state.fits):
             case NoteComplete(record=changed) | NoteIncomplete(record=changed):
@@ -261,22 +261,22 @@ class Replicas:
         return record_for_start(record, policy_of(self._view, spec), available)
 
     def _has_reported(self, resource: str, data: str) -> bool:
-        """Return True if the database says that this node has these data. Otherwise they would count as lost."""
+        """Return True if the store says that this node has this data. Otherwise it would count as lost."""
         known = self._view.replicas.get(resource, {}).get(self._node)
         return known is not None and known.record.is_intact(data)
 
     def _first_record(self, state: ReplicaState) -> ReplicationRecord:
-        """Return the record of data that were just created, or that the first owner had before."""
+        """Return the record for data that was just created, or that the first owner already had."""
         generation = max((1, *state.position[:1]))
         alone = (DurabilityRecord(primary=self._node),)
         return ReplicationRecord(data=state.data, durability=alone, generation=generation)
 
     def _followers(self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState) -> Mapping[int, Position]:
-        """Return the complete replicas on which the primary relies.
+        """Return the in-sync replicas on which the primary relies.
 
-        A replica that is not needed any more is used until the others are complete.
+        A replica that is no longer needed is used until the others are in sync.
         """
-        # A copy can be whole before its node has noted that. If the primary were lost then, it could not take over.
+        # A resync can finish before its node has recorded that. If the primary were lost then, it could not take over.
         facts = present_facts(self._view, spec.id)
         unfinished = {*record.incomplete, *(node for node, fact in facts.items() if not fact.complete)}
         complete = {node: position for node, position in state.followers.items() if node not in unfinished}
@@ -285,7 +285,7 @@ class Replicas:
             return {node: position for node, position in complete.items() if node in needed}
         return complete
 
-    # ---------------------------------------------------------------- the database
+    # ---------------------------------------------------------------- the store
 
     def _record_request(self, spec: ResourceSpec, record: ReplicationRecord) -> CommitRequest:
         """Return the transaction that writes a record, unless the record, the assignment or this node has changed."""
@@ -298,7 +298,7 @@ class Replicas:
         return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(record)),))
 
     def answered(self, resource: str, request: CommitRequest, outcome: Outcome) -> None:
-        """Process the outcome of a request: the database has answered that the copy on this node is incomplete."""
+        """Process a request's outcome, and remember whether the store now lists the local data as incomplete."""
         known = self._view.resources.get(resource)
         if known is None:
             return
@@ -315,7 +315,7 @@ class Replicas:
     def _fact(self, spec: ResourceSpec, state: ReplicaState, incarnation: str) -> ReplicaFact:
         known = self._view.replicas.get(spec.id, {}).get(self._node)
         record = self._view.replication.get(spec.id)
-        # A replica that does not know its data yet can follow the primary, which refuses it if the data are others.
+        # A replica that does not know its data's identity yet can follow the primary, which rejects different data.
         assumed = record.record.data if record is not None and state.complete else ""
         data = state.data or (assumed if adoption_of(assumed) == state.adoption else "")
         written = known.record.highest if known is not None and known.record.data == data else ()
@@ -325,7 +325,7 @@ class Replicas:
             number=state.number,
             data=data,
             position=state.position,
-            # Some types acknowledge a change before it is safe. After a power loss, their position can be lower.
+            # Some types acknowledge a change before it is durable. After a power loss, their position can be lower.
             highest=highest if spec.keeps_acknowledged_changes else state.position,
             complete=state.complete,
             has_data=state.complete or state.has_data,
