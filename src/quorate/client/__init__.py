@@ -1,9 +1,9 @@
-"""The Python client: a program opens a cluster through any of its nodes, reads and watches it, and changes it.
+"""The Python client: connect to a cluster through any of its nodes, then read, watch and change it.
 
     with open_cluster("alpha") as cluster:
         cluster.move_group("web", to="node2").wait()
 
-The answers are values of `quorate.schema`. `client.errors` lists the exceptions.
+The responses are values of `quorate.schema`. `client.errors` lists the exceptions.
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ def open_cluster(name: str = "", *, patience_s: float = PATIENCE_S) -> Cluster:
     """Return a cluster, for `with` or for `async with`. Raise NoConnection if the cluster cannot be found.
 
     `name` is the name of the cluster, the address of any node, or the path of a Unix socket. The name and the address
-    need a saved certificate. Without `name`, the node of this machine is used, or else the only saved certificate.
+    need a saved context. Without `name`, the local node is used, or else the only saved context.
 
-    If the connection is lost, requests go to another node. If no node can answer, they are repeated for `patience_s`
+    If the connection is lost, requests go to another node. If no node responds, they are retried for `patience_s`
     seconds.
     """
     return Cluster(find_cluster(name), patience_s=patience_s)

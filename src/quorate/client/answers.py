@@ -1,4 +1,4 @@
-"""Turns the HTTP answers of the REST API into values and exceptions."""
+"""Convert the HTTP responses of the REST API into values and exceptions."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ V = TypeVar("V", bound=Value)
 
 
 class Answer(NamedTuple):
-    """One HTTP answer."""
+    """The status code and body of an HTTP response."""
 
     status: int
     content: bytes
 
 
 def decode_answer(answer: Answer, kind: type[V]) -> V:
-    """Return the value in a successful answer. Raise NotNow if the answer has another form."""
+    """Decode the body of a successful response. Raise NotNow if it is malformed."""
     try:
         return decode(answer.content, kind, "answer")
     except Damaged as problem:
@@ -28,7 +28,7 @@ def decode_answer(answer: Answer, kind: type[V]) -> V:
 
 
 def raise_problems(answer: Answer) -> None:
-    """Raise the exception that fits the status and the problems of the answer, if the request was not successful."""
+    """Raise the exception that matches the status and the problems of an error response."""
     if answer.status < 300:
         return
     try:

@@ -1,6 +1,6 @@
-"""The cluster for programs with asyncio: its objects, its events, and changes that can be waited for.
+"""The asyncio client: the cluster's objects, its events, and changes that can be waited for.
 
-`client.cluster` has the same functions for programs without asyncio.
+`client.cluster` has the same methods as a blocking client.
 """
 
 from __future__ import annotations
@@ -37,24 +37,24 @@ V = TypeVar("V", bound=Value)
 
 WAIT_S: Final = 60.0
 WAIT_PART_S: Final = 15.0
-"""The longest wait of one request, in seconds. If a node stops answering, the next request goes to another node."""
+"""The maximum wait per request, in seconds. If a node stops responding, the next request goes to another node."""
 
 
 def is_repeatable(path: Sequence[str]) -> bool:
-    """Return True if the cluster makes a change at this path only once, even if it gets the request several times.
+    """Return True if a change at this path is idempotent: it is made only once, however often it is sent.
 
-    A node that stops or restarts carries out the request itself, and cannot be asked again.
+    A node that stops or restarts executes the request itself, and cannot be sent it again.
     """
     return path[0] != "nodes" or path[-1] not in {"stop", "restart"}
 
 
 def _part(**parameters: str | int | None) -> dict[str, str]:
-    """Return the query for a part of a list."""
+    """Return the query parameters for a page of a list."""
     return {name: str(value) for name, value in parameters.items() if value not in {"", None}}
 
 
 class ChangeRequest(LocalValue):
-    """The request for a change."""
+    """The HTTP request for a change."""
 
     method: str
     path: str
@@ -63,13 +63,13 @@ class ChangeRequest(LocalValue):
 
 
 class AsyncChange:
-    """A change that the cluster has accepted. It can take effect later."""
+    """A change that the cluster has accepted, and that may take effect later."""
 
     def __init__(self, connection: Connection, request: ChangeRequest, answer: ChangeResponse) -> None:
         self._connection = connection
         self._request = request
         self.answer = answer
-        """The newest answer of the cluster about this change."""
+        """The cluster's latest response about this change."""
 
     @property
     def preview(self) -> Preview:
@@ -81,8 +81,8 @@ class AsyncChange:
     async def wait(self, timeout_s: float = WAIT_S) -> ChangeResponse:
         """Wait until the change has taken effect, for example until a group is online on its new node.
 
-        `timeout_s` is the longest wait in seconds. Raise ChangeFailed if the change cannot take effect, and NotFinished
-        if the time is over. Raise NoConnection if no node answers for this time.
+        Raise ChangeFailed if the change cannot take effect, and NotFinished after `timeout_s` seconds. Raise
+        NoConnection if no node responds for this time.
         """
         end_s, request = time.monotonic() + timeout_s, self._request
         while self.answer.outcome in {"accepted", "pending"}:
@@ -150,7 +150,7 @@ class AsyncCluster:
         return (await self.fetch(ResourceList, "resources", query=query)).resources
 
     async def history(self, *, about: str = "", after: str = "", limit: int | None = None) -> tuple[PastChange, ...]:
-        """Return past changes, the newest first: 50, or the number `limit`.
+        """Return past changes, newest first: 50, or `limit`.
 
         `about` selects the changes of the object with this name or id. With `after`, return the changes that are older
         than the change with this id.
@@ -161,7 +161,7 @@ class AsyncCluster:
     async def incidents(
         self, *, group: str = "", after: str = "", limit: int | None = None
     ) -> tuple[IncidentLine, ...]:
-        """Return the incidents, the newest first. `group` selects those that concerned this group.
+        """Return the incidents, newest first. `group` selects those that affected this group.
 
         With `limit`, return only this number of incidents. With `after`, return those that are older than the incident
         with this id.
@@ -176,13 +176,13 @@ class AsyncCluster:
     def watch(
         self, *, kinds: Collection[str] = (), after: str = "", idle_s: float | None = None
     ) -> AsyncGenerator[Event]:
-        """Yield events as they happen, also after a lost connection.
+        """Yield events as they happen, reconnecting if the connection is lost.
 
         The first event has the kind `reconnected`. After this event, read the objects that you need. An event of this
-        kind also comes later if events may be missing.
+        kind also comes later if events may have been missed.
 
-        `kinds` selects kinds of events. With `after`, the watch continues after the event with this id. The watch ends
-        if no event comes for `idle_s` seconds. Without `idle_s`, it has no end.
+        `kinds` selects kinds of events. With `after`, the watch resumes after the event with this id. It ends if no
+        event comes for `idle_s` seconds. Without `idle_s`, it never ends.
         """
         return self._connection.events(after, kinds, idle_s, reconnects=True)
 
@@ -191,16 +191,16 @@ class AsyncCluster:
     async def group_online(
         self, name: str, *, to: str = "", accept_loss: bool = False, reason: str = "", preview: bool = False
     ) -> AsyncChange:
-        """Bring a group online and keep it online. With `to`, start it on this node.
+        """Start a group and keep it online. With `to`, start it on this node.
 
-        With `accept_loss`, a replicated group goes on without its missing replicas, and can lose changes.
-        The history shows `reason`. With `preview`, nothing is changed, and `AsyncChange.preview` shows the effects.
+        With `accept_loss`, a replicated group continues without its missing replicas, and can lose changes. The history
+        shows `reason`. With `preview`, nothing is changed, and `AsyncChange.preview` shows the effects.
         """
         query = {**({"to": to} if to else {}), **({"accept_loss": "true"} if accept_loss else {})}
         return await self.change("POST", "groups", name, "start", query=query, reason=reason, preview=preview)
 
     async def group_offline(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
-        """Take a group offline and keep it offline. `group_online` describes `reason` and `preview`."""
+        """Stop a group and keep it offline. `group_online` describes `reason` and `preview`."""
         return await self.change("POST", "groups", name, "stop", reason=reason, preview=preview)
 
     async def move_group(self, name: str, *, to: str = "", reason: str = "", preview: bool = False) -> AsyncChange:
@@ -210,7 +210,7 @@ class AsyncCluster:
         )
 
     async def drain_node(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
-        """Move all groups away from a node, and let it take no others. `group_online` describes the parameters."""
+        """Move all groups away from a node, and pause it. `group_online` describes the parameters."""
         return await self.change("POST", "nodes", name, "drain", body=DrainRequest(), reason=reason, preview=preview)
 
     async def resume_node(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
@@ -234,10 +234,10 @@ class AsyncCluster:
         query: Mapping[str, str] | None = None,
         answer_limit_s: float = ANSWER_LIMIT_S,
     ) -> V:
-        """Return the answer of a route that changes nothing.
+        """Send a GET request to any route, and return the response.
 
-        `path` has the parts of the route after `/v1`, and `kind` is the type of the answer in `quorate.schema`. The
-        node has `answer_limit_s` seconds for the answer.
+        `path` has the parts of the route after `/v1`, and `kind` is the type of the response in `quorate.schema`. The
+        request times out after `answer_limit_s` seconds.
         """
         return await self._connection.send(
             "GET", path_of(*path), kind, query=query, limit_s=answer_limit_s, changes=False
@@ -253,11 +253,11 @@ class AsyncCluster:
         preview: bool = False,
         wait_s: float | None = None,
     ) -> AsyncChange:
-        """Change the cluster by any route that answers with a `ChangeResponse`.
+        """Change the cluster through any route that returns a `ChangeResponse`.
 
         `path` has the parts of the route after `/v1`, and `body` is a request in `quorate.schema`. With `wait_s`, the
-        answer comes when the change has taken effect, or after this number of seconds. Nobody can wait later for the
-        stop or restart of a node.
+        response comes when the change has taken effect, or after this number of seconds. The stop or restart of a node
+        cannot be waited for later.
         """
         parameters = dict(query or {})
         if reason:
@@ -272,7 +272,7 @@ class AsyncCluster:
         except Refused as refused:
             if [problem.code for problem in refused.problems] != ["change_id_time"]:
                 raise
-        # The clock of the node was set, or this machine was suspended.
+        # The node's clock was stepped, or this machine was suspended.
         await self._connection.renew()
         parameters["change_id"] = await self._connection.new_change_id()
         return await self._send_change(request, wait_s)
@@ -299,8 +299,8 @@ class AsyncCluster:
         query: Mapping[str, str] | None = None,
         answer_limit_s: float = ANSWER_LIMIT_S,
     ) -> V:
-        """Return the answer of any other route, for example of one that creates a token.
+        """Send a request to any other route, such as one that creates a token, and return the response.
 
-        The request is never repeated. `fetch` describes the parameters.
+        The request is never retried. `fetch` describes the parameters.
         """
         return await self._connection.send(method, path_of(*path), kind, query=query, body=body, limit_s=answer_limit_s)

@@ -1,4 +1,4 @@
-"""A connection to one node for programs with asyncio. Other programs do not load this module."""
+"""An asyncio connection to one node. Blocking clients do not load this module."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from quorate.runtime.http_clients import HttpClient
 
 
 class AsyncLink:
-    """A connection for programs with asyncio."""
+    """An asyncio HTTP connection to one node."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         options = transport_options(endpoint)
         self._url, self._http = endpoint.url, HttpClient(**{**options, "tls": options["tls"] or False})
 
     async def send(self, request: Request) -> Answer:
-        """Return the answer to a request. Raise LinkLost."""
+        """Send a request, and return the response. Raise LinkLost."""
         with losses():
             answer = await self._http.send(request.to(self._url))
         return Answer(answer.status, answer.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of an answer that has no end. Raise LinkLost, Refused or CallFailed."""
+        """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
         lines = LineSplitter()
         with losses():
             async with self._http.stream(request.to(self._url)) as answer:

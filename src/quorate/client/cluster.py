@@ -1,6 +1,6 @@
-"""The cluster for programs without asyncio.
+"""The blocking client, for programs without asyncio.
 
-`client.async_cluster` describes every function. Here, each function runs the coroutine of the same name. With a
+`client.async_cluster` documents every method. Here, each method runs the coroutine of the same name. With a
 `BlockingLink`, these coroutines block instead of suspending.
 """
 
@@ -59,14 +59,14 @@ def _changing(
 
 
 class Change:
-    """A change that the cluster has accepted. It can take effect later."""
+    """A change that the cluster has accepted, and that may take effect later."""
 
     def __init__(self, change: AsyncChange) -> None:
         self._change = change
 
     @property
     def answer(self) -> ChangeResponse:
-        """The newest answer of the cluster about this change."""
+        """The cluster's latest response about this change."""
         return self._change.answer
 
     @property
@@ -75,7 +75,7 @@ class Change:
         return self._change.preview
 
     def wait(self, timeout_s: float = WAIT_S) -> ChangeResponse:
-        """Wait until the change has taken effect. `AsyncChange.wait` describes the time limit and the exceptions."""
+        """Wait until the change has taken effect. `AsyncChange.wait` describes the timeout and the exceptions."""
         return _run(self._change.wait(timeout_s))
 
 
@@ -96,7 +96,7 @@ class Cluster:
     ) -> None:
         """Prepare the connection, but send nothing yet. `open_cluster` describes `patience_s`.
 
-        `on_outdated` gets the reason if a new connection leads to a node whose answers are outdated.
+        `on_outdated` is called with the reason if a new connection leads to a node whose data are stale.
         """
         self._on_outdated = on_outdated
         self._endpoints = tuple(endpoints)
@@ -126,7 +126,7 @@ class Cluster:
         await self._connection.close()
 
     def close(self) -> None:
-        """Close the connection to the cluster for good."""
+        """Close the connection to the cluster permanently."""
         _run(self._connection.close())
 
     status = _blocking(AsyncCluster.status)

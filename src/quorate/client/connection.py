@@ -1,9 +1,9 @@
-"""Decides to which node a request goes, and what follows if the node does not answer.
+"""Choose the node for each request, and retry if the node does not respond.
 
-A query is sent again, to the same node or to another one. A change is sent again only if it has an id, because then the
-cluster makes it at most once (decision 0190).
+A query is retried, on the same node or another. A change is retried only if it has an id, because the cluster then
+makes it at most once (decision 0190).
 
-The functions are coroutines. With `BlockingLink` they never suspend, so programs without asyncio can use them, too.
+The functions are coroutines. With `BlockingLink` they never suspend, so programs without asyncio can use them too.
 """
 
 from __future__ import annotations
@@ -28,61 +28,60 @@ from quorate.schema.objects import WhoAmI
 V = TypeVar("V", bound=Value)
 
 ANSWER_LIMIT_S: Final = 20.0
-"""The longest wait for an answer, in seconds. If the caller asks the cluster to wait for the end of an operation, that
-time is added."""
+"""The timeout for a response, in seconds. If the caller has the cluster wait for an operation, that time is added."""
 
 FORECAST_LIMIT_S: Final = 180.0
-"""The longest wait for a forecast, in seconds. A forecast simulates every loss, which takes half a minute for 64 nodes
+"""The timeout for a forecast, in seconds. A forecast simulates every loss, which takes half a minute for 64 nodes
 with 10,000 groups."""
 
 FIRST_ANSWER_LIMIT_S: Final = 5.0
-"""The longest wait for the first answer of a node, in seconds, if another node can answer instead."""
+"""The timeout for a node's first response, in seconds, if there is another node to try."""
 
 RECONNECT_PAUSE_S: Final = 0.5
 
 MAX_AGE_S: Final = 86_400.0
-"""The time after which a working connection is replaced, in seconds. With each new connection, the client learns the
-present addresses of the nodes, and renews a certificate that expires soon."""
+"""The age at which a working connection is replaced, in seconds. With each new connection, the client learns the
+current addresses of the nodes, and renews a certificate that expires soon."""
 
 MAX_REFUSING_NODES: Final = 3
-"""The number of nodes that are asked one after the other if each of them cannot carry out the request now."""
+"""The number of nodes that are tried in turn if each of them is temporarily unable to execute the request."""
 
 SILENCE_LIMIT_S: Final = 40.0
-"""The longest silence of an event stream, in seconds. A node sends a comment every 15 s."""
+"""The read timeout of an event stream, in seconds. A node sends a keepalive comment every 15 s."""
 
 UNKNOWN_EVENT: Final = "none"
-"""An id that no event has. A node then begins with the event `reconnected`."""
+"""An id that no event has. The node then starts the stream with the event `reconnected`."""
 
 NO_EVENT: Final = b": no event in time"
-"""The comment with which a node ends an event stream, because the time limit of the client has passed."""
+"""The comment with which a node ends an event stream when the client's idle timeout has passed."""
 
 
 class _Node(MutableState, eq=False):
-    """The connection to a node that has answered."""
+    """The connection to a node that has responded."""
 
     link: Link
     endpoint: Endpoint
     name: str
     time_s: float
-    """The wall time of the node when it answered first, in seconds since 1970."""
+    """The node's Unix time at its first response."""
     answered_s: float = field(default_factory=time.monotonic)
-    """The time of this first answer on the monotonic clock of this machine."""
+    """The time of this first response on the local monotonic clock."""
     requests: int = 0
-    """The number of requests that the node has not answered yet."""
+    """The number of requests in flight."""
     is_left: bool = False
 
 
 class _Attempts(MutableState):
-    """The attempts to send one request, which have failed so far."""
+    """The retry state of one request."""
 
     patience_s: float
-    """For how many seconds the request is repeated after the first failure."""
+    """For how many seconds the request is retried after the first failure."""
     end_s: float = 0.0
     failure: CallFailed | None = None
     lost: set[str] = set()
-    """The nodes that closed the connection instead of answering."""
+    """The nodes that closed the connection instead of responding."""
     avoided: list[_Node] = []
-    """The nodes that are not asked again before the next pause."""
+    """The nodes that are not tried again before the next pause."""
 
     def add(self, failure: CallFailed) -> None:
         """Record a failure. If the outcome of the request was unknown once, later failures do not change that."""
@@ -92,7 +91,7 @@ class _Attempts(MutableState):
             self.failure = failure
 
     def begin_again(self) -> None:
-        """Let every node be asked again. Raise the failure if the time for further attempts is over."""
+        """Allow all nodes to be tried again. Raise the failure if the retry period is over."""
         if self.failure is not None and time.monotonic() >= self.end_s:
             raise self.failure
         self.lost.clear()
@@ -111,8 +110,8 @@ class Connection:
     ) -> None:
         """Prepare the connection, but send nothing yet.
 
-        If no node answers, although one has answered before, requests are repeated for `patience_s` seconds.
-        `on_outdated` gets the reason if a new connection leads to a node whose answers are outdated.
+        If no node responds, although one has before, requests are retried for `patience_s` seconds. `on_outdated` is
+        called with the reason if a new connection leads to a node whose data are stale.
         """
         self._on_outdated = on_outdated
         self._endpoints = list(endpoints)
@@ -123,16 +122,16 @@ class Connection:
         self._is_closed = False
 
     async def close(self) -> None:
-        """Close the connection for good. Event streams end, too."""
+        """Close the connection permanently. This also ends event streams."""
         self._is_closed = True
         await self.renew()
 
     async def open(self) -> _Node:
-        """Connect to the first node that answers, if there is no connection yet. Raise NoConnection."""
+        """Connect to the first node that responds, if there is no connection yet. Raise NoConnection."""
         return await self._reach(_Attempts(self._patience_s))
 
     async def renew(self) -> None:
-        """Let the next request make a new connection."""
+        """Drop the connection, so that the next request opens a new one."""
         if self._node is not None:
             await self._leave(self._node)
 
@@ -157,10 +156,10 @@ class Connection:
         changes: bool = True,
         patience_s: float | None = None,
     ) -> V:
-        """Return the answer to a request. Raise Refused or CallFailed.
+        """Send a request, and return the decoded response. Raise Refused or CallFailed.
 
-        `is_repeatable` says that the cluster makes the change only once, even if it gets the request several times.
-        `changes` is false if the request changes nothing.
+        `is_repeatable` says that the cluster makes the change only once, however often it gets the request. `changes`
+        is false if the request is read-only.
         """
         content = encode(body) if body is not None else None
         request = Request(method=method, path=path, query=query or {}, content=content, limit_s=limit_s)
@@ -178,7 +177,7 @@ class Connection:
                     if not is_repeatable:
                         raise failure from loss
                 attempts.add(failure)
-                # A closed connection can be an old one, so the same node is asked once more.
+                # A closed connection may just have been stale, so the same node is tried once more.
                 if loss.is_silent or node.name in attempts.lost:
                     attempts.avoided.append(node)
                 attempts.lost.add(node.name)
@@ -231,7 +230,7 @@ class Connection:
                             after = event.id
                             yield event
                         elif not line:
-                            after = sent_id  # also the id of an event that the client did not ask for
+                            after = sent_id  # also the id of an event that was filtered out
             except LinkLost as loss:
                 if not reconnects:
                     raise NoConnection([no_connection(str(loss), [node.endpoint])]) from loss
@@ -241,7 +240,7 @@ class Connection:
             await self._link_type.pause(RECONNECT_PAUSE_S)
 
     async def _reach(self, attempts: _Attempts) -> _Node:
-        """Return a node that answers. Raise the failure of the request if no node answers in time."""
+        """Return a node that responds. Raise the request's failure if no node responds in time."""
         while True:
             if self._is_closed:
                 raise RuntimeError("the connection to the cluster is closed")
@@ -266,7 +265,7 @@ class Connection:
             await self._link_type.pause(RECONNECT_PAUSE_S)
 
     async def _connect(self, avoided: Collection[_Node]) -> _Node | NoConnection:
-        """Return a new connection to the first node that answers and is not avoided."""
+        """Return a new connection to the first node that responds and is not avoided."""
         skipped, names = {node.endpoint.words for node in avoided}, {node.name for node in avoided}
         endpoints = [endpoint for endpoint in self._endpoints if endpoint.words not in skipped]
         limit_s = FIRST_ANSWER_LIMIT_S if len(endpoints) > 1 else ANSWER_LIMIT_S
@@ -287,7 +286,7 @@ class Connection:
             except LinkLost as loss:
                 why, cause = f"{endpoint.words}: {loss}", loss
                 unknown = unknown or (endpoint.words if loss.is_unknown else "")
-            except BaseException:  # the program has cancelled the request
+            except BaseException:  # the caller has canceled the request
                 await link.close()
                 raise
             await link.close()
@@ -296,7 +295,7 @@ class Connection:
         return failure
 
     async def _learn(self, endpoint: Endpoint, me: WhoAmI, link: Link) -> None:
-        """Remember the present addresses of all nodes, and ask this node first from now on."""
+        """Remember the current addresses of all nodes, and try this node first from now on."""
 
         async def post(path: str, body: Value) -> bytes:
             try:
@@ -324,7 +323,7 @@ class Connection:
                 await node.link.close()
 
     async def _leave(self, node: _Node) -> None:
-        """Send no further requests to this node. Its connection ends when all other requests are answered."""
+        """Send no further requests to this node. Its connection is closed when those in flight have finished."""
         if self._node is node:
             self._node = None
         if not node.is_left and not node.requests:
@@ -333,9 +332,9 @@ class Connection:
 
 
 def _who_am_i(answer: Answer, endpoint: Endpoint) -> WhoAmI:
-    """Return the answer of a node to the question who the caller is.
+    """Decode a node's response to `GET /v1/me`.
 
-    If the node refuses to answer, the request itself will be refused, too, and its answer will say why.
+    If the node refuses it, the actual request will be refused too, and that response will say why.
     """
     try:
         return decode(answer.content, WhoAmI, "answer")

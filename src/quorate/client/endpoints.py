@@ -1,7 +1,7 @@
-"""Finds the endpoints of a cluster.
+"""Find the endpoints of a cluster.
 
-The client uses the first of these endpoints that exists: the given endpoint, QUORATE_ENDPOINT, the socket of the local
-service, a saved profile.
+The client uses the first of these that exists: the given endpoint, QUORATE_ENDPOINT, the socket of the local daemon, a
+saved context.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ class Endpoint(LocalValue):
 
     @property
     def words(self) -> str:
-        """Return the endpoint in the form in which people write it."""
+        """Return the endpoint in the form in which users write it."""
         return f"unix:{self.socket}" if self.socket is not None else self.url
 
 
 def local_socket(given: str = "") -> Path | None:
-    """Return the socket of this machine's service. Return None if the user chose another endpoint or a profile."""
+    """Return the socket of the local daemon, or None if the user chose another endpoint or a context."""
     if given or os.environ.get(ENDPOINT_ENVIRONMENT) or os.environ.get(PROFILE_ENVIRONMENT):
         return None
     return _root() / "run/quorate/service.sock"
@@ -77,7 +77,7 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
 def find_cluster(given: str = "") -> list[Endpoint]:
     """Return the endpoints of all nodes of a cluster, in the order in which to try them.
 
-    `given` is the name of the cluster, of a saved profile, or an endpoint. Without `given`, `find_endpoints` chooses
+    `given` is the name of the cluster or of a saved context, or an endpoint. Without `given`, `find_endpoints` chooses
     the cluster. Raise NoConnection if no endpoint is known.
     """
     profiles = load_profiles() if given and not _is_socket(given) else {}
@@ -98,14 +98,14 @@ def find_cluster(given: str = "") -> list[Endpoint]:
 
 
 def endpoints_of(profile: Profile, folder: Path) -> list[Endpoint]:
-    """Return the endpoints of a profile, which is saved in this folder."""
+    """Return the endpoints of a context that is saved in this directory."""
     return [Endpoint(url, profile=profile, profile_folder=folder) for url in profile.endpoints]
 
 
 def _is_address(text: str, profiles: Mapping[str, Profile]) -> bool:
-    """Return True if the text is an endpoint. A single word is one only if a profile knows this host.
+    """Return True if the text is an endpoint. A bare host name is one only if a saved context knows it.
 
-    Otherwise, the wrong name of a cluster would lead to another cluster.
+    Otherwise a mistyped cluster name could lead to another cluster.
     """
     known = {urlsplit(url).hostname for profile in profiles.values() for url in profile.endpoints}
     return _is_socket(text) or "." in text or ":" in text or text.casefold() in known
@@ -132,9 +132,9 @@ def _parse_endpoint(text: str) -> Endpoint:
 
 
 def path_of(*parts: str) -> str:
-    """Return the path of a route of the REST API, in which the names of objects are quoted.
+    """Build the path of a REST API route, with the names of objects URL-quoted.
 
-    Raise Refused if a name is empty, because a path without this name would mean something else.
+    Raise Refused if a name is empty, because the path would then mean something else.
     """
     if not all(parts):
         raise Refused([error("name_empty", where="name", path="/".join(parts))])
@@ -142,14 +142,14 @@ def path_of(*parts: str) -> str:
 
 
 def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Problem:
-    """Return a problem which says that none of these endpoints answered.
+    """Return the problem that none of these endpoints responded.
 
-    `unknown` is an endpoint at which a machine answered whose key the profile does not know.
+    `unknown` is an endpoint at which a server responded whose key the context does not know.
     """
     if unknown:
         return error("server_key_unknown", where="endpoint", endpoint=unknown)
     if profile := next((endpoint.profile for endpoint in endpoints if endpoint.profile is not None), None):
-        with contextlib.suppress(ValueError, IndexError):  # `why` says that the certificate is damaged
+        with contextlib.suppress(ValueError, IndexError):  # `why` says that the certificate is corrupt
             begin, end = read_certificate(base64.b64decode(profile.certificate.split("-----")[2])).period
             if not begin <= (now := time.strftime(TIME_FORMAT, time.gmtime())) <= end:
                 return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)

@@ -1,13 +1,13 @@
-"""The exceptions that a request to the cluster can raise instead of returning an answer.
+"""The exceptions that a request to the cluster can raise.
 
 The exceptions form this tree:
 
-    Refused             (model.problems) the request is wrong or not allowed: change the request
+    Refused             (model.problems) the request is invalid or not allowed: change the request
     CallFailed
-    ├── NotNow          nothing was changed, and the cluster cannot do it now: try again later
-    ├── NoConnection    no node answered, and nothing was changed
-    ├── OutcomeUnknown  the request was sent, but no answer came: look at the object before you try again
-    ├── ChangeFailed    the change was made, but did not take effect: remove the cause that `problems` names
+    ├── Unavailable     nothing was changed, and the cluster cannot do it now: retry later
+    ├── NoConnection    no node responded, and nothing was changed
+    ├── OutcomeUnknown  the request was sent, but no response came: check the object before you retry
+    ├── ChangeFailed    the change was made, but did not take effect: fix the cause that `problems` names
     └── NotFinished     the change was made, and takes effect later: wait again
 
 Each exception has `problems`: what is wrong, each with a code, a sentence and a remedy.
@@ -31,7 +31,7 @@ class CallFailed(Exception):
 
 
 class NotNow(CallFailed):
-    """Raised if the cluster cannot carry out the request now.
+    """Raised if the cluster is temporarily unable to execute the request.
 
     Nothing was changed, and the same request can succeed later.
     """
@@ -42,7 +42,7 @@ class NoConnection(CallFailed):
 
 
 class OutcomeUnknown(CallFailed):
-    """Raised if a request was sent, but no answer came. It is not known if the request has changed anything."""
+    """Raised if a request was sent, but no response came. It is unknown whether it changed anything."""
 
 
 class ChangeFailed(CallFailed):
@@ -50,4 +50,4 @@ class ChangeFailed(CallFailed):
 
 
 class NotFinished(CallFailed):
-    """Raised if a change was made, but did not take effect in the given time. The cluster goes on with the change."""
+    """Raised if a change was made, but did not take effect before the timeout. The cluster continues with it."""

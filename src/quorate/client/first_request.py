@@ -1,4 +1,4 @@
-"""Sends the first request of a machine that has no certificate of the cluster yet."""
+"""Send the first request of a machine that has no certificate from the cluster yet."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ NODE_CERTIFICATE_NAME: Final = "localhost"
 ANSWER_LIMIT_S: Final = 20.0
 
 FIRST_ANSWER_BYTES: Final = 4 << 20
-"""The largest answer to a machine that joins. The answer has the keys and the nodes of the cluster."""
+"""The maximum size of the response to a joining machine. It contains the keys and the nodes of the cluster."""
 
 V = TypeVar("V", bound=Value)
 
 
 def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[V], *, server_name: str = "") -> V:
-    """Send one request on a new connection, and return the answer.
+    """Send one POST request on a new connection, and return the response.
 
     Raise Refused or CallFailed. `server_name` is the name for which the server's certificate must be valid, if it is
     not the host of `url`.

@@ -1,8 +1,7 @@
-"""Asks a cluster to let this machine join, and makes sure that the token was made by this cluster.
+"""Request to join a cluster, after verifying that this cluster issued the token.
 
-A first connection, which is not trusted, fetches the chain of certificates that the server shows. One certificate in
-this chain must have the fingerprint from the token. A second connection accepts only the certificate with this
-fingerprint as authority.
+A first, untrusted connection fetches the server's certificate chain. One certificate in it must have the fingerprint
+from the token. A second connection then trusts only that certificate as its CA.
 """
 
 from __future__ import annotations
@@ -29,25 +28,25 @@ from quorate.wire.join_token import JoinToken
 
 V = TypeVar("V", bound=Value)
 ASK_AGAIN_S: Final = 1.0
-"""The pause before this machine tries again to join, in seconds, if it tried too soon after its eviction."""
+"""The delay between attempts to join, in seconds, if this machine tried too soon after an eviction."""
 
 
 class _UnknownAuthority(OSError):
-    """Raised if the node that answers belongs to another cluster, or if its cluster has newer keys than the token."""
+    """Raised if the responding node belongs to another cluster, or if its cluster has newer keys than the token."""
 
 
 def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
-    """Ask the cluster of the token to let this machine join as a node. Raise Refused or CallFailed."""
+    """Request to join the token's cluster as a node. Raise Refused or CallFailed."""
     return _ask(token, "/v1/join", request, EnrolmentAnswer)
 
 
 def enrol_witness(token: JoinToken, request: WitnessRequest) -> WitnessAnswer:
-    """Ask the cluster of the token to let this machine join as its witness host. Raise Refused or CallFailed."""
+    """Request to join the token's cluster as its witness host. Raise Refused or CallFailed."""
     return _ask(token, "/v1/witness-join", request, WitnessAnswer)
 
 
 class _NotValidNow(OSError):
-    """Raised if the certificates of a node fit the token, but not the clock of this machine."""
+    """Raised if a node's certificates match the token, but are not valid by this machine's clock."""
 
     def __init__(self, now: str, begin: str, end: str) -> None:
         super().__init__(f"its certificate is valid from {begin} to {end}")
@@ -55,10 +54,10 @@ class _NotValidNow(OSError):
 
 
 def _ask(token: JoinToken, path: str, request: Value, answer_type: type[V]) -> V:
-    """Send the request to the first node of the token that answers.
+    """Send the request to the first node of the token that responds.
 
-    First ask every node for its certificate authority. If the nodes disagree, one of them may have been evicted. This
-    machine would then join the evicted node, and give it the secret of the token.
+    First fetch the CA of every node. If the nodes disagree, one of them may have been evicted. This machine could then
+    join the evicted node, and reveal the token's secret to it.
     """
     with ThreadPoolExecutor(len(token.endpoints) or 1) as threads:
         found = list(threads.map(partial(_find_authority, token.fingerprint), token.endpoints))
@@ -87,7 +86,7 @@ def _ask(token: JoinToken, path: str, request: Value, answer_type: type[V]) -> V
 
 
 def _find_authority(fingerprint: bytes, endpoint: tuple[str, int]) -> str | OSError:
-    """Return the certificate authority of one node, or why there is none that fits the token."""
+    """Return the CA certificate of one node, or the reason why there is none that matches the token."""
     try:
         return _pinned_authority(*endpoint, fingerprint)
     except OSError as problem:
@@ -95,10 +94,9 @@ def _find_authority(fingerprint: bytes, endpoint: tuple[str, int]) -> str | OSEr
 
 
 def _pinned_authority(host: str, port: int, fingerprint: bytes) -> str:
-    """Return the certificate of the node authority, if the server shows one with this fingerprint.
+    """Return the node CA's certificate, if the server presents one with this fingerprint.
 
-    The connection of this function is not trusted. This connection only fetches the certificate with which the next
-    connection is checked.
+    This connection is not trusted. It only fetches the certificate against which the next connection is verified.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.sslsocket_class = TlsSocket
@@ -128,10 +126,9 @@ def _require_valid_now(certificates: tuple[bytes, ...]) -> None:
 
 
 def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:
-    """Return all certificates that the server sent, in the format DER.
+    """Return all certificates that the server sent, in DER format.
 
-    The method `get_unverified_chain` is public from Python 3.13 on. Python 3.11 has this method only on an inner
-    object.
+    `get_unverified_chain` is public from Python 3.13 on. Python 3.11 has it only on an internal object.
     """
     public = getattr(tls, "get_unverified_chain", None)
     if public is not None:
@@ -143,10 +140,7 @@ def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:
 def enrol_with_retry(
     token: JoinToken, request: EnrolmentRequest, say: Callable[[str], None], pause: Callable[[float], None]
 ) -> EnrolmentAnswer:
-    """Call `enrol`, and try again after a pause if a node was evicted only a moment ago.
-
-    Raise Refused or CallFailed.
-    """
+    """Call `enrol`, and retry while the delay after a recent eviction lasts. Raise Refused or CallFailed."""
     reported = False
     while True:
         try:

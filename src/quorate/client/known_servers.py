@@ -1,8 +1,7 @@
-"""Connects by TLS only to nodes whose public keys a profile contains.
+"""Public key pinning: connect by TLS only to nodes whose public keys a saved context contains.
 
-The public keys identify the nodes (decision 0151). A certificate authority cannot identify them, because an evicted
-node could sign certificates with the key of the authority. After the authority was replaced, a client that was away
-could not tell a node from a stranger.
+The public keys identify the nodes (decision 0151). A CA cannot, because an evicted node could sign certificates with
+the CA's key. And after the CA was replaced, a client that had been offline could not tell a node from an impostor.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ class _KnownServer(TlsSocket):
 
 
 class _KnownServerOfAsyncio(ssl.SSLObject):
-    """Ends a connection to an unknown server before anything is sent, in a program with asyncio."""
+    """Aborts an asyncio connection to an unknown server before anything is sent."""
 
     @override
     def do_handshake(self) -> None:
@@ -50,16 +49,16 @@ def _check_server(connection: ssl.SSLSocket | ssl.SSLObject) -> None:
 
 
 class KnownServers(ssl.SSLContext):
-    """TLS settings that accept only servers with certain public keys, which are given by their SHA-256.
+    """An SSL context that accepts only servers with certain public keys, given by their SHA-256 hashes.
 
-    It does not matter who signed the certificates of the servers.
+    It does not matter who signed the servers' certificates.
     """
 
     keys: frozenset[str] = frozenset()
 
     @staticmethod
     def with_keys(keys: Iterable[str]) -> KnownServers:
-        """Return the TLS settings for a client that accepts only servers with these public keys."""
+        """Return a client SSL context that accepts only servers with these public keys."""
         context = KnownServers(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.check_hostname = False

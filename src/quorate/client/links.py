@@ -1,6 +1,6 @@
-"""Connections to one node, by HTTP.
+"""HTTP connections to one node.
 
-`BlockingLink` is for programs without asyncio, and `client.async_link` for programs with asyncio. Both have the same
+`BlockingLink` is for programs without asyncio, and `client.async_link` for programs with it. Both have the same
 methods, so that `client.connection` can use either. The methods of `BlockingLink` are coroutines that never suspend.
 """
 
@@ -21,7 +21,7 @@ from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
 CONNECT_LIMIT_S: Final = 3.0
 TRANSFER_LIMIT_S: Final = 600.0
-"""How long an answer may take after it has begun. A backup can be large, and the network slow."""
+"""The timeout for transferring a response once it has started. A backup can be large, and the network slow."""
 ANSWER_LIMIT_BYTES: Final = 1 << 30
 LINE_LIMIT_BYTES: Final = 16 << 20
 
@@ -31,12 +31,15 @@ KEEP_ALIVE: Final = (
     (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 4),
 )
-"""Options of each connection. With them, the client notices within seconds if the node is lost, or if the cluster's
-address has moved: the new owner of the address knows nothing of the connection, and its kernel says so."""
+"""TCP keepalive options.
+
+With them, the client notices within seconds if the node is lost, or if the cluster address has moved: the new owner
+does not know the connection, so its kernel resets it.
+"""
 
 
 class Request(LocalValue, kw_only=True):
-    """One HTTP request. `limit_s` is the longest wait for the answer, or for the next part of it, in seconds."""
+    """One HTTP request. `limit_s` is the timeout for the response, or for its next chunk, in seconds."""
 
     method: str
     path: str
@@ -46,7 +49,7 @@ class Request(LocalValue, kw_only=True):
     limit_s: float
 
     def to(self, url: str) -> HttpRequest:
-        """Return the request to the node at `url`, with all its limits."""
+        """Build the `HttpRequest` for the node at `url`, with all timeouts and size limits."""
         return HttpRequest(
             self.method,
             url.rstrip("/") + self.path,
@@ -61,16 +64,16 @@ class Request(LocalValue, kw_only=True):
 
 
 class LinkLost(Exception):
-    """Raised if a node did not answer."""
+    """Raised if a node did not respond."""
 
     def __init__(self, why: str, *, was_sent: bool, is_silent: bool) -> None:
         super().__init__(why)
         self.is_unknown = UNKNOWN_KEY in why
-        """True if a machine answered, but the profile does not know its key. Nothing was sent to it."""
+        """True if a server responded, but the context does not know its key. Nothing was sent to it."""
         self.was_sent = was_sent
-        """True if the node can have received the request."""
+        """True if the node may have received the request."""
         self.is_silent = is_silent
-        """True if the node has kept the connection, but sent nothing in time."""
+        """True if the node kept the connection open, but sent nothing before the timeout."""
 
 
 class Link(Protocol):
@@ -79,11 +82,11 @@ class Link(Protocol):
     def __init__(self, endpoint: Endpoint) -> None: ...
 
     async def send(self, request: Request) -> Answer:
-        """Return the answer to a request. Raise LinkLost."""
+        """Send a request, and return the response. Raise LinkLost."""
         ...
 
     def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of an answer that has no end. Raise LinkLost, Refused or CallFailed."""
+        """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
         ...
 
     async def close(self) -> None:
@@ -97,19 +100,19 @@ class Link(Protocol):
 
 
 class BlockingLink:
-    """A connection for programs without asyncio."""
+    """A blocking HTTP connection to one node."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._url, self._http = endpoint.url, DirectHttpClient(**transport_options(endpoint))
 
     async def send(self, request: Request) -> Answer:
-        """Return the answer to a request. Raise LinkLost."""
+        """Send a request, and return the response. Raise LinkLost."""
         with losses():
             answer = self._http.send(request.to(self._url))
         return Answer(answer.status, answer.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of an answer that has no end. Raise LinkLost, Refused or CallFailed."""
+        """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
         lines = LineSplitter()
         with losses(), self._http.stream(request.to(self._url)) as (status, chunks):
             for chunk in chunks:
@@ -136,7 +139,7 @@ class LineSplitter:
 
     def __init__(self) -> None:
         self.rest = b""
-        """What has come after the last line feed. A list of problems has no line feed."""
+        """The bytes after the last line feed. An error response has no line feed, so it ends up here."""
 
     def split(self, chunk: bytes) -> list[bytes]:
         """Return the lines that are complete with this chunk. Raise NoAnswer if a line is too long."""
@@ -148,7 +151,7 @@ class LineSplitter:
 
 @contextlib.contextmanager
 def losses() -> Iterator[None]:
-    """Turn NoAnswer into LinkLost."""
+    """Convert `NoAnswer` into `LinkLost`."""
     try:
         yield
     except NoAnswer as problem:
@@ -160,7 +163,7 @@ def transport_options(endpoint: Endpoint) -> dict[str, Any]:
     """Return the arguments for an HTTP client that connects to this endpoint."""
     if endpoint.socket is not None:
         return {"uds": str(endpoint.socket), "tls": None}
-    from quorate.client.known_servers import KnownServers  # TLS loads slowly
+    from quorate.client.known_servers import KnownServers  # the ssl module is slow to import
 
     assert endpoint.profile is not None
     assert endpoint.profile_folder is not None

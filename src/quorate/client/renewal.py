@@ -1,8 +1,7 @@
-"""Keeps a person's profile up to date while that person uses the cluster.
+"""Keep a user's saved context up to date while it is in use.
 
-If the addresses or keys of the nodes have changed, the profile gets the new ones. The person's certificate is renewed
-before it expires, and the person's key stays the same. If the renewal fails, nothing is lost, because the next command
-tries again.
+If the addresses or keys of the nodes have changed, the context gets the new ones. The user's certificate is renewed
+before it expires, with the same key. A failed renewal is harmless, because the next command tries again.
 """
 
 from __future__ import annotations
@@ -18,25 +17,25 @@ from quorate.schema.objects import WhoAmI
 from quorate.schema.users import CertificateRenewalRequest, IssuedCertificate
 
 RENEW_DAYS: Final = 60
-"""A person's certificate is renewed if it is valid for fewer days than this number."""
+"""A user's certificate is renewed when it has fewer than this many days left."""
 
 
 async def renew_profile(
     endpoint: Endpoint, me: WhoAmI, post: Callable[[str, Value], Awaitable[bytes]]
 ) -> Profile | None:
-    """Save the new addresses, public keys and certificate in the person's profile, if they have changed.
+    """Save the new addresses, public keys and certificate in the user's context, if they have changed.
 
-    Return the profile, or None if there is none. `me` is the node's answer to the question who the caller is. `post`
-    sends a request to a path and returns the answer, and can raise OSError.
+    Return the context, or None if there is none. `me` is the node's response to `GET /v1/me`. `post` sends a request to
+    a path and returns the response body, and can raise OSError.
     """
     profile, folder = endpoint.profile, endpoint.profile_folder
     if profile is None or folder is None or not me.servers:
         return profile  # without servers, the node has not read the cluster database yet
     try:
-        given = () if endpoint.url in me.endpoints else (endpoint.url,)  # an address that only this person uses
+        given = () if endpoint.url in me.endpoints else (endpoint.url,)  # an address that only this user uses
         present = replace(profile, endpoints=(*given, *me.endpoints), servers=me.servers)
         if me.authority:
-            present = replace(present, authority=me.authority)  # a new one follows each eviction
+            present = replace(present, authority=me.authority)  # the CA is replaced after each eviction
         if me.certificate_renews and me.certificate_expires_s - datetime.now(UTC).timestamp() < RENEW_DAYS * 86_400:
             present = await _with_new_certificate(present, post)
         if present != profile:
@@ -47,7 +46,7 @@ async def renew_profile(
 
 
 async def _with_new_certificate(profile: Profile, post: Callable[[str, Value], Awaitable[bytes]]) -> Profile:
-    """Return the profile with a new certificate for the person's key. Raise Damaged or OSError."""
+    """Return the context with a new certificate for the user's key. Raise Damaged or OSError."""
     from quorate.adapters import pki
 
     request = pki.make_request(profile.key.encode(), "user").decode()
@@ -57,5 +56,5 @@ async def _with_new_certificate(profile: Profile, post: Callable[[str, Value], A
         "answer",
     )
     if not pki.matches(issued.certificate.encode(), profile.key.encode()):
-        return profile  # with a certificate for another key, the person could not connect any more
+        return profile  # a certificate for another key would lock the user out
     return replace(profile, certificate=issued.certificate, authority=issued.authority)

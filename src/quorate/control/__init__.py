@@ -1,1 +1,1 @@
-"""Contains the commands and queries that the API, the command line and the console share."""
+"""Commands and queries shared by the API, the CLI and the web console."""

@@ -1,7 +1,7 @@
-"""Find the time for decisions in the cluster's time zone, because time windows depend on the local hour.
+"""Time in the cluster's time zone, for decisions and messages. Time windows depend on the local hour.
 
-Only the coordinator knows since when nodes are up (`node.service.decisions.coordinator`). Explanations and forecasts
-treat every node as if it had just come up. So they can show that a group waits for a stable node, although the
+Only the coordinator knows how long nodes have been up (`node.service.decisions.coordinator`). Explanations and
+forecasts treat every node as if it had just come up. So they can show a group waiting for a stable node, although the
 coordinator knows that this wait is over.
 """
 
@@ -21,10 +21,7 @@ NONE: Final[Mapping[int, float]] = MappingProxyType({})
 
 
 def zone_of(name: str) -> tzinfo | None:
-    """Return the time zone with this name.
-
-    Return None if there is no such time zone. None means the time zone of this machine.
-    """
+    """Return the time zone with this name, or None, which stands for this machine's zone, if there is none."""
     try:
         return ZoneInfo(name) if name else None
     except (ZoneInfoNotFoundError, ValueError):
@@ -34,7 +31,7 @@ def zone_of(name: str) -> tzinfo | None:
 def decision_time_at(
     view: ClusterView, wall_s: float, up_since_s: Mapping[int, float], joining_since_s: Mapping[int, float] = NONE
 ) -> DecisionTime:
-    """Return the data about time that decisions need, for this wall time."""
+    """Build the `DecisionTime` for this Unix time."""
     zone = zone_of(view.cluster_spec.time_zone)
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     left = timedelta(hours=1) - timedelta(minutes=local.minute, seconds=local.second, microseconds=local.microsecond)
@@ -43,9 +40,9 @@ def decision_time_at(
 
 
 def time_words(view: ClusterView, wall_s: float, at_s: float) -> str:
-    """Return a time in the cluster's time zone as the end of a sentence, such as " at 22:07" or " on 3 May at 22:07".
+    """Format a time in the cluster's time zone to end a sentence, such as " at 22:07" or " on 3 May at 22:07".
 
-    A time after `wall_s` has seconds, because people wait for it. The time 0.0 is unknown, and has no words.
+    A time after `wall_s` includes seconds, because users wait for it. The time 0.0 means unknown, and gives "".
     """
     if not at_s:
         return ""
@@ -57,23 +54,23 @@ def time_words(view: ClusterView, wall_s: float, at_s: float) -> str:
 
 
 def moment_words(view: ClusterView, wall_s: float, at_s: float) -> str:
-    """Return a time as `time_words` does, for the place after "since" or "until": "22:07" or "3 May at 22:07"."""
+    """Format a time like `time_words`, to follow "since" or "until": "22:07" or "3 May at 22:07"."""
     return time_words(view, wall_s, at_s)[len(" at ") :]
 
 
 def month_at(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:
-    """Return the month at a wall time, such as 2026-12, and the wall time at which this month ends."""
+    """Return the month at a Unix time, such as 2026-12, and the Unix time at which it ends."""
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     return f"{local.year}-{local.month:02}", _month_begins_s(zone, local.year, local.month + 1)
 
 
 def month_span_s(zone: tzinfo | None, month: str) -> tuple[float, float]:
-    """Return the wall times at which a month, such as 2026-12, begins and ends."""
+    """Return the Unix times at which a month, such as 2026-12, starts and ends."""
     year, number = map(int, month.split("-"))
     return _month_begins_s(zone, year, number), _month_begins_s(zone, year, number + 1)
 
 
 def _month_begins_s(zone: tzinfo | None, year: int, month: int) -> float:
-    """Return the wall time at which a month begins. `month` can be 13, which is January of the next year."""
+    """Return the Unix time at which a month starts. `month` can be 13, which is January of the next year."""
     begins = datetime(year + (month > 12), (month - 1) % 12 + 1, 1)  # noqa: DTZ001 - the zone may be this machine's
     return (begins.replace(tzinfo=zone) if zone is not None else begins.astimezone()).timestamp()

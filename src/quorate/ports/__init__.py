@@ -1,1 +1,1 @@
-"""The interfaces through which the core uses the world outside. Each interface has a twin in memory for tests."""
+"""The interfaces through which the core uses the outside world. Each has an in-memory fake for tests."""

@@ -1,4 +1,4 @@
-"""The port that sends alerts to people and programs.
+"""The port for delivering alerts.
 
 `adapters.alerts` sends real mail, calls real webhooks and runs real commands.
 """
@@ -15,7 +15,7 @@ MessageState = Literal["began", "ended", "test", "alive"]
 
 
 class AlertMessage(Value, frozen=True, kw_only=True):
-    """What a receiver gets. Webhooks and commands get it as JSON."""
+    """The payload that a receiver gets. Webhooks and commands get it as JSON."""
 
     id: str
     """Messages about the same alert have the same id."""
@@ -27,14 +27,14 @@ class AlertMessage(Value, frozen=True, kw_only=True):
     what: str
     next_step: str = ""
     at: str
-    """When the alert began or ended, in UTC."""
+    """When the alert was raised or resolved, in UTC."""
     text: str
     """The whole message in one line. Many chat services show this field."""
 
 
 class AlertSender(Protocol):
-    """Sends messages."""
+    """Delivers alert messages to receivers."""
 
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
-        """Send a message. Return why that failed, or an empty text. The answer takes at most half a minute."""
+        """Send a message. Return why that failed, or "". The call takes at most 30 seconds."""
         ...

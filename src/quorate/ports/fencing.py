@@ -1,10 +1,9 @@
-"""The port for calls of fence agents (the FenceAgentAPI of the fence-agents project).
+"""The port for calling fence agents (the FenceAgentAPI of the fence-agents project).
 
-A fence agent reads lines of the form `name=value` from its standard input, and one of these lines names the action. The
-agent answers with its exit status. Exit status 0 means that the action is done, or for the action `status` that the
-plug is on. Exit status 1 means that the action failed. Exit status 2 means that the plug is off (for the actions
-`status` and `monitor`). If the call of an agent takes too long, the call has failed: a time-out is no proof that the
-node is off.
+A fence agent reads `name=value` lines from its standard input, one of which names the action. It reports the result by
+its exit status. 0 means that the action is done, or for the action `status` that the plug is on. 1 means that the
+action failed. 2 means that the plug is off (for the actions `status` and `monitor`). A call that times out has failed:
+a timeout is no proof that the node is off.
 
 `adapters.fencing` calls real fence agents.
 """
@@ -20,8 +19,7 @@ from quorate.model.base import LocalValue
 class AgentAnswer(LocalValue):
     """The result of one call of a fence agent.
 
-    `status` is the exit status of the agent, or None if the agent returned none. Without an exit status, `words` is the
-    reason.
+    `status` is the agent's exit status, or None if there was none. In that case, `words` is the reason.
     """
 
     status: int | None
@@ -36,8 +34,8 @@ class FenceAgents(Protocol):
         ...
 
     async def call(self, agent: str, inputs: Mapping[str, str], limit_s: float) -> AgentAnswer:
-        """Call the fence agent and return its answer.
+        """Call the fence agent and return its result.
 
-        An error of the agent is part of the answer and is not raised. If the caller is cancelled, the agent is killed.
+        An error of the agent is part of the result, and is not raised. If the caller is canceled, the agent is killed.
         """
         ...

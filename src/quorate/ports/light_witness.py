@@ -1,6 +1,6 @@
-"""The port for the record of a light witness: one small value that can be read and replaced.
+"""The port for the record of a light witness: one small value with read and compare-and-swap.
 
-The adapters of this port are in `adapters.quorum_storage`, and its twin in memory is in `light_witness_memory`.
+Its adapters are in `adapters.quorum_storage`, and its in-memory fake is in `light_witness_memory`.
 `core.quorum.light_witness` decides which node may write which record.
 """
 
@@ -13,10 +13,9 @@ from quorate.model.quorum.light_witness import LightRecord
 
 
 class WitnessLost(Exception):
-    """Raised if the light witness does not answer.
+    """Raised if the light witness does not respond.
 
-    The request to the light witness may have been executed, or may be executed later. Read the record of the light
-    witness to find out.
+    The request may have been executed, or may be executed later. Read the record to find out.
     """
 
 
@@ -24,25 +23,24 @@ class LightWitness(Protocol):
     """Gives one node access to the record of a light witness."""
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return all reasons why this place cannot be used for a light witness.
+        """Return all reasons why this location cannot be used for a light witness.
 
-        The check leaves no files or objects in this place.
+        The check leaves no files or objects behind.
         """
         ...
 
     async def read(self) -> LightRecord | None:
         """Return the record of the light witness, or None if no record was ever written.
 
-        Raises WitnessLost. The record may be out of date if the share or object store caches it. If `swap` expects a
-        record that is out of date, it changes nothing.
+        Raises WitnessLost. The record may be stale if the share or object store caches it. If `swap` expects a stale
+        record, it changes nothing.
         """
         ...
 
     async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
-        """Replace the record of the light witness, if it is still the record `expected`.
+        """Compare-and-swap: atomically replace the record if it still equals `expected`.
 
-        Return True if the record was replaced. No other `swap` can change the record between the comparison and the
-        replacement. The generation of `wanted` must be higher than the generation of every earlier record. If
+        Return True if it was replaced. The generation of `wanted` must be higher than that of every earlier record. If
         WitnessLost is raised, it is unknown whether the record was replaced.
         """
         ...

@@ -1,16 +1,15 @@
-"""The port for the quorum storage, on which the member of the quorum resource keeps its data (design §3).
+"""The port for the quorum storage, which holds the data of the quorum resource's etcd member (design §3).
 
 At most one node controls the quorum storage. This node writes a record to the storage, the *claim*. The claim has a
-counter, the *beat*, which the node must raise at least once per lease L. A node that cannot raise the beat ends the
-member and gives up control of the storage.
+counter, the *beat*, which the node must increment at least once per lease L. A node that cannot do so stops the member
+and releases the storage.
 
-Another node that wants control reads the claim again and again. If the lock of the storage ends with its holder, this
-other node may claim the storage as soon as the lock is free. If the lock does not end with its holder, the other node
-must first see the same beat for longer than L.
+Another node that wants control polls the claim. If the storage's lock is released when its holder dies, that node may
+claim the storage as soon as the lock is free. Otherwise it must first see the same beat for longer than L.
 
-The claim also contains the progress of the member. The progress distinguishes the newest copy of the storage from an
-older one, such as a restored snapshot. The adapters of this port are in `adapters.quorum_storage`, and its twin in
-memory is in `quorum_storage_memory`.
+The claim also contains the member's progress, which distinguishes the newest copy of the storage from an older one,
+such as a restored snapshot. The adapters of this port are in `adapters.quorum_storage`, and its in-memory fake is in
+`quorum_storage_memory`.
 """
 
 from __future__ import annotations
@@ -22,50 +21,49 @@ from quorate.model.problems import Problem
 
 
 class Progress(LocalValue, order=True):
-    """The position of the last log entry of the member on the quorum storage. A later position compares as greater."""
+    """The Raft log position of the etcd member on the quorum storage. A later position compares as greater."""
 
     term: int = 0
     index: int = 0
 
     @property
     def words(self) -> str:
-        """Return the position of the log entry in words, for messages."""
+        """Return the log position as text, for messages."""
         return f"term {self.term}, entry {self.index}"
 
 
 class Claim(LocalValue):
-    """The record that the node with control writes to the quorum storage.
+    """The record that the controlling node writes to the quorum storage.
 
-    `renewal` is the beat: a number that rises with every renewal of the claim and is never used twice.
+    `renewal` is the beat: a number that increases with every renewal of the claim and is never reused.
     """
 
     cluster: str
     node: int
     start: str
-    """A random text, new for every claim, so that two claims of one node differ."""
+    """A nonce, new for every claim, so that two claims of one node differ."""
     renewal: int
     progress: Progress
 
 
 class Evidence(LocalValue):
-    """What a node can read about the control of the quorum storage without changing anything."""
+    """The claim and lock state of the quorum storage, as a node can read them without changing anything."""
 
     claim: Claim | None
     """The latest claim on the storage, or None if no node has claimed it yet.
 
-    The fields `cluster` and `progress` are empty if the storage cannot show them. Therefore a node compares only claims
-    that it has read, never a claim that it has read with a claim that it has written.
-    """
+    The fields `cluster` and `progress` are empty if the storage cannot show them. So a node only compares claims
+    that it has read, never a read claim with one that it has written."""
     yielded: bool
-    """True if the node that wrote the claim has given up control of the storage by itself."""
+    """True if the node that wrote the claim has released the storage voluntarily."""
     locked: bool
-    """True if a running process holds the lock of the storage. No other node gets control until this process ends."""
+    """True if a running process holds the storage's lock. No other node gets control until this process exits."""
 
 
 class StorageLost(Exception):
-    """Raised if the quorum storage does not answer, or if another node controls it.
+    """Raised if the quorum storage does not respond, or if another node controls it.
 
-    The member whose data are on the storage must end now.
+    The etcd member whose data are on the storage must stop immediately.
     """
 
 
@@ -78,13 +76,13 @@ class ClaimRefused(Exception):
 
 
 class Control(Protocol):
-    """The control of a node over the quorum storage, from its successful claim until it gives up or loses control."""
+    """A node's control of the quorum storage, from a successful claim until it is released or lost."""
 
     @property
     def data_dir(self) -> str:
-        """Absolute path of the folder for the member's data.
+        """The absolute path of the directory for the etcd member's data.
 
-        The folder may be used only while this node controls the storage, and only by processes that have `descriptors`.
+        It may be used only while this node controls the storage, and only by processes that hold `descriptors`.
         """
         ...
 
@@ -92,7 +90,7 @@ class Control(Protocol):
     def descriptors(self) -> tuple[int, ...]:
         """The file descriptors that every process that writes to the quorum storage must inherit.
 
-        The lock of a folder, or the mount of a disk, ends when all copies of these descriptors are closed.
+        The lock on a directory, or the mount of a disk, is released when all duplicates of them are closed.
         """
         ...
 
@@ -102,23 +100,23 @@ class Control(Protocol):
         ...
 
     async def renew(self, progress: Progress) -> None:
-        """Raise the beat in the claim, to keep control of the storage. Raises StorageLost."""
+        """Increment the beat in the claim, to keep control of the storage. Raises StorageLost."""
         ...
 
     async def has_member(self, name: str) -> bool:
-        """Return True if the data of the member `name` are in the folder `name` below `data_dir`.
+        """Return True if the data of the etcd member `name` are in the directory `name` below `data_dir`.
 
-        Returns False only if the storage itself is there and still has the claim of this node. A storage that cannot be
-        reached has not lost its data. Raises StorageLost.
+        Return False only if the storage is reachable and still has this node's claim: an unreachable storage has not
+        lost its data. Raises StorageLost.
         """
         ...
 
     async def give_up(self, *, for_good: bool = False) -> None:
-        """Give up control of the storage. Call this function also after control was lost.
+        """Release the storage. Call this even after control was lost.
 
-        The member whose data are on the storage must have ended before. If the storage does not answer, the function
-        returns, and the rest is done when it answers again. `for_good` is True if the cluster does not use this storage
-        any more, so that it need not be protected.
+        The etcd member whose data are on the storage must have exited. If the storage does not respond, the function
+        returns, and the cleanup is finished when it responds again. `for_good` is True if the cluster no longer uses
+        this storage, so that it need not be protected.
         """
         ...
 
@@ -128,9 +126,9 @@ class QuorumStorage(Protocol):
 
     @property
     def lock_ends_with_holder(self) -> bool:
-        """True if the lock of the storage ends at once when the last process that holds it dies.
+        """True if the storage's lock is released immediately when the last process that holds it dies.
 
-        If the lock does not end at once, a node may claim the storage only when its claim has not changed for a lease.
+        Otherwise a node may claim the storage only when its claim has not changed for a whole lease.
         """
         ...
 
@@ -142,7 +140,7 @@ class QuorumStorage(Protocol):
         ...
 
     async def evidence(self) -> Evidence:
-        """Return what the storage shows now about its control. Raises StorageLost if the storage does not answer."""
+        """Read the current claim and lock state. Raises StorageLost if the storage does not respond."""
         ...
 
     async def claim(
@@ -150,15 +148,13 @@ class QuorumStorage(Protocol):
     ) -> Control:
         """Take control of the quorum storage for one node.
 
-        `known` is True if the cluster has used this storage before. If `known` is True, storage without a claim of the
-        cluster is refused. Such storage is another one, or an empty folder on which nothing is mounted.
+        `known` is True if the cluster has used this storage before. Then storage without a claim of the cluster is
+        refused: it is a different one, or an empty directory on which nothing is mounted.
 
-        `unchanged_claim` is the claim that the caller has seen without a change for longer than a lease.
-        `unchanged_claim` is None if the caller relies on a free lock, or if there is no claim. `newest` is the latest
-        progress that the caller knows.
+        `unchanged_claim` is the claim that the caller has seen unchanged for longer than a lease. It is None if the
+        caller relies on a free lock, or if there is no claim. `newest` is the latest progress that the caller knows.
 
-        Raises StorageLost. Raises ClaimRefused if another node has control, if the claim has changed, or if the storage
-        belongs to another cluster. ClaimRefused is also raised if the storage is `known` but empty, or if its progress
-        is older than `newest`.
+        Raises StorageLost. Raises ClaimRefused if another node has control, if the claim has changed, if the storage
+        belongs to another cluster, if it is `known` but empty, or if its progress is older than `newest`.
         """
         ...

@@ -1,6 +1,6 @@
 """The port for the keys that encrypt secret values (decision 0146).
 
-`adapters.sealing.Keyring` implements this port with a node's key file, and with the pass phrase of a backup.
+`adapters.sealing.Keyring` implements it with a node's key file, and with the passphrase of a backup.
 """
 
 from __future__ import annotations
@@ -11,18 +11,18 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.secret import Secret
 
 PASS_PHRASE_KEY: Final = "pass phrase"  # noqa: S105 - a name
-"""Name of the key that is made from the pass phrase of a backup."""
+"""The name of the key that is derived from a backup's passphrase."""
 
 
 class CannotOpen(Exception):
-    """Raised if a secret's key is missing, or if the secret is damaged or was encrypted for another place."""
+    """Raised if a secret's key is missing, or if the secret is corrupt or bound to another location."""
 
 
 class SecretKeys(Protocol):
-    """Encrypts secret values with the newest key, and decrypts them with the key with which they were encrypted."""
+    """Encrypts secret values with the newest key, and decrypts them with the key that encrypted them."""
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value for one place, `location`. Raises CannotOpen if there is no key."""
+        """Encrypt a value, bound to `location`. Raises CannotOpen if there is no key."""
         ...
 
     def open(self, secret: Secret, location: str) -> PropertyValue:

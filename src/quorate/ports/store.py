@@ -1,16 +1,16 @@
 """The port for the cluster database (design §3).
 
-A call of the database can raise these errors. Each line says what the error means and what to do:
+A call can raise these errors. Each line says what the error means and what to do:
 
     StoreError
-    ├── StoreUnavailable    nothing was executed; try again later
+    ├── StoreUnavailable    nothing was executed; retry later
     ├── OutcomeUnknown      the commit was executed, or may still be executed, or never will be; read to find out,
     │                       but expect that it may be executed after that read (design §4 rule 8)
-    ├── Compacted           a watch asked for a revision that was deleted; read everything again, then watch
-    ├── StoreRefused        the database will never accept this request (too large, wrong form); Quorate has a fault
-    └── StoreAlarm          the database protects itself (NOSPACE, CORRUPT); an operator must act
+    ├── Compacted           a watch requested a compacted revision; read everything again, then watch
+    ├── StoreRefused        the store will never accept this request (too large, malformed); a bug in Quorate
+    └── StoreAlarm          etcd has raised an alarm (NOSPACE, CORRUPT); an operator must act
 
-The adapter for etcd is in `adapters.etcd`, and the twin is in `twins.store_memory`.
+The adapter for etcd is in `adapters.etcd`, and the fake is in `twins.store_memory`.
 """
 
 from __future__ import annotations
@@ -22,19 +22,19 @@ from quorate.model.records import Committed, Guard, Snapshot, WatchBatch, Write
 
 
 class StoreError(Exception):
-    """Base class of the errors that a call to the database may raise."""
+    """Base class of the errors that a call to the store can raise."""
 
 
 class StoreUnavailable(StoreError):
-    """Raised if the database certainly did not execute the request."""
+    """Raised if the store certainly did not execute the request."""
 
 
 class OutcomeUnknown(StoreError):
-    """Raised if it is unknown whether the database has executed a commit, or will still execute it."""
+    """Raised if it is unknown whether the store has executed a commit, or still will."""
 
 
 class Compacted(StoreError):
-    """Raised if the requested revision was deleted from the history. `oldest` is the first revision that is left."""
+    """Raised if the requested revision was compacted. `oldest` is the first revision that is left."""
 
     def __init__(self, oldest: int) -> None:
         super().__init__(f"the history before revision {oldest} was deleted")
@@ -42,11 +42,11 @@ class Compacted(StoreError):
 
 
 class StoreRefused(StoreError):
-    """Raised if the database can never accept this request."""
+    """Raised if the store can never accept this request."""
 
 
 class StoreAlarm(StoreError):
-    """Raised if the database reports an alarm. `name` is NOSPACE (no space left) or CORRUPT (damaged data)."""
+    """Raised if etcd reports an alarm. `name` is NOSPACE (no space left) or CORRUPT (corrupt data)."""
 
     def __init__(self, name: str) -> None:
         super().__init__(f"the database reports the alarm {name}")
@@ -57,25 +57,24 @@ class Store(Protocol):
     """Reads, changes and watches the cluster database."""
 
     async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
-        """Return the values of keys and of whole prefixes by one linearizable read, all at the same position.
+        """Read keys and whole prefixes in one linearizable read, all at the same revision.
 
-        Raises StoreUnavailable (also after `timeout_s`, because a read changes nothing) and StoreAlarm.
+        Raises StoreUnavailable (also after `timeout_s`, because a read changes nothing) or StoreAlarm.
         """
         ...
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
-        """Execute all writes if all guards are met. If one guard is not met, execute none.
+        """Atomically apply all writes if all guards hold, and otherwise none.
 
-        The check of the guards and the writes are one atomic step. Raises StoreUnavailable (certainly not executed),
-        OutcomeUnknown (time-out or lost answer after the request was sent), StoreRefused and StoreAlarm. The request is
-        never repeated automatically.
+        Raises StoreUnavailable (certainly not executed), OutcomeUnknown (timeout or lost response after the request was
+        sent), StoreRefused or StoreAlarm. The request is never retried automatically.
         """
         ...
 
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
-        """Yield every change of keys under `prefix` after `after_revision`, in order, without gaps or repetitions.
+        """Yield every change of keys under `prefix` after `after_revision`, in order, without gaps or duplicates.
 
-        After a lost connection the watch connects again and continues. Raises Compacted if the watch cannot continue.
-        From time to time the watch yields an empty batch, whose position shows how far the watch has come.
+        After a lost connection, the watch reconnects and resumes. Raises Compacted if it cannot resume. It periodically
+        yields an empty batch as a progress notification.
         """
         ...

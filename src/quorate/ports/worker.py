@@ -1,4 +1,4 @@
-"""The port for a caller's work that must not share the interpreter of the service (decision 0301)."""
+"""The port for running a caller's work outside the daemon's interpreter (decision 0301)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Worker(Protocol):
     """Runs functions in another process, one at a time."""
 
     async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
-        """Return the result of a module-level function, or raise its error. Raises Refused at a limit.
+        """Return the result of a module-level function, or raise its error. Raises Refused if a limit is exceeded.
 
         A thread pickles the arguments, so they must not change meanwhile. The job can be killed at any moment.
         """
@@ -26,14 +26,15 @@ class Worker(Protocol):
 
 
 class Reference(LocalValue):
-    """Marks an object that stays in the service."""
+    """Marks an object that stays in the daemon, instead of being pickled for the worker."""
 
     target: object
 
 
 def by_reference(target: T) -> T:
-    """Return a stand-in for an argument of a job. A thread of the service executes the job's calls of its methods.
+    """Return a proxy to pass as an argument of a job. The job's method calls on it run in the daemon.
 
-    These calls block, also those of coroutines. A job gets the same result again if it repeats a call.
+    A thread of the daemon executes these calls. They block, even those of coroutines. A job that repeats a call gets
+    the same result again.
     """
     return cast("T", Reference(target))

@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about alerts and their receivers."""
+"""API requests and responses for alerts and their receivers."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from quorate.schema.objects import AsOf
 
 
 class NewAlertReceiver(Value, frozen=True, kw_only=True):
-    """The request to create a receiver of alerts. The fields are those of the receiver."""
+    """The request to create an alert receiver. The fields are those of the receiver."""
 
     name: str
     way: AlertWay
@@ -26,7 +26,7 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
 
 
 class AlertReceiverChange(Value, frozen=True, kw_only=True):
-    """The request to change a receiver. A field with the value null stays as it is. A secret with this value goes."""
+    """The request to change a receiver. A null field stays unchanged. A null secret is removed."""
 
     way: AlertWay | None = None
     target: str | None = None
@@ -41,7 +41,7 @@ class AlertReceiverChange(Value, frozen=True, kw_only=True):
 
 
 class AlertReceiverView(Value, frozen=True, kw_only=True):
-    """The settings of a receiver. Of secrets, it contains only the names."""
+    """The settings of a receiver. It contains the names of secrets, but not their values."""
 
     name: str
     way: AlertWay
@@ -55,18 +55,18 @@ class AlertReceiverView(Value, frozen=True, kw_only=True):
     secrets_missing: tuple[str, ...] = ()
     """The names of secrets whose values are missing after a restore. An administrator must set them again."""
     alive_every_s: int = 0
-    """If not 0, the receiver is an outside monitor. It gets a heartbeat at this interval, and no alerts."""
+    """If not 0, the receiver is an external monitor. It gets a heartbeat at this interval, and no alerts."""
 
 
 class AlertReceiverList(Value, frozen=True, kw_only=True):
-    """Lists all receivers of alerts, sorted by name."""
+    """All alert receivers, sorted by name."""
 
     as_of: AsOf
     receivers: tuple[AlertReceiverView, ...]
 
 
 class AlertDelivery(Value, frozen=True, kw_only=True):
-    """What one receiver has got of an alert."""
+    """The delivery status of an alert for one receiver."""
 
     receiver: str
     result: Literal["sent", "waiting", "given_up"]
@@ -75,7 +75,7 @@ class AlertDelivery(Value, frozen=True, kw_only=True):
 
 
 class AlertView(Value, frozen=True, kw_only=True):
-    """One alert: what people should know, the next step, and who was told."""
+    """One alert: what happened, the next step, and which receivers were notified."""
 
     id: str
     kind: str
@@ -90,7 +90,7 @@ class AlertView(Value, frozen=True, kw_only=True):
 
 
 class AlertList(Value, frozen=True, kw_only=True):
-    """Lists the newest alerts, the newest first."""
+    """The recent alerts, newest first."""
 
     as_of: AsOf
     alerts: tuple[AlertView, ...]
@@ -101,6 +101,6 @@ class AlertTest(Value, frozen=True, kw_only=True):
 
     receiver: str
     answered_by: str
-    """The node that has sent the message."""
+    """The node that sent the message."""
     succeeded: bool
     problem: str = ""

@@ -1,4 +1,4 @@
-"""Defines the answers of the API about the availability of groups."""
+"""API responses for the availability of groups."""
 
 from __future__ import annotations
 
@@ -8,32 +8,32 @@ from quorate.schema.objects import AsOf
 
 
 class InterruptionsView(Value, frozen=True, kw_only=True):
-    """Shows all interruptions of a group in a month that have the same cause."""
+    """All interruptions of a group in a month that have the same cause."""
 
     cause: InterruptionCause
     number: int
     total_s: float
     longest_s: float
     counts: bool = True
-    """False if these interruptions do not lower the availability, because people kept the group offline or in
+    """False if these interruptions do not lower the availability, because the group was stopped on purpose or in
     maintenance."""
 
 
 class GroupAvailabilityView(Value, frozen=True, kw_only=True):
-    """Shows how long a group worked in a month."""
+    """The uptime of a group in a month."""
 
     group: str
     available: float | None = None
-    """The part of the time in which the group worked, from 0 to 1. None if it should not have worked at any time."""
+    """The fraction of the time in which the group was up, from 0 to 1. None if it was never meant to be up."""
     expected_s: float
-    """The time in which the group should have worked."""
+    """The time in which the group should have been up."""
     interrupted_s: float
-    """The time in which the group should have worked, but did not."""
+    """The downtime: the time in which the group should have been up, but was not."""
     interruptions: tuple[InterruptionsView, ...] = ()
 
 
 class AvailabilityList(Value, frozen=True, kw_only=True):
-    """Lists the availability of all groups in a month, the lowest first."""
+    """The availability of all groups in a month, lowest first."""
 
     as_of: AsOf
     month: str

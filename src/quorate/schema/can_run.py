@@ -1,4 +1,4 @@
-"""Defines the question if the nodes could run a resource that does not exist yet, and its answer."""
+"""The preflight check: whether the nodes could run a resource that does not exist yet."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.schema.resources import NewResource
 
 
 class CanRunRequest(Value, frozen=True, kw_only=True):
-    """The question to all possible owners if they could run a new resource."""
+    """The request to check whether the possible owners could run a new resource."""
 
     type: str
     properties: dict[str, PropertyValue] = {}
@@ -18,10 +18,10 @@ class CanRunRequest(Value, frozen=True, kw_only=True):
 
 
 class CheckView(Value, frozen=True, kw_only=True):
-    """One thing that the resource needs, and which nodes have it."""
+    """One prerequisite of the resource, and which nodes meet it."""
 
     code: str
-    """A word that never changes its meaning, such as `program_installed`. The resource type chooses it."""
+    """A stable identifier, such as `program_installed`. The resource type chooses it."""
     property: str = ""
     """The property that names what the resource needs, or `type`."""
     passed: bool
@@ -36,14 +36,14 @@ class CheckView(Value, frozen=True, kw_only=True):
 
 
 class CanRunAnswer(Value, frozen=True, kw_only=True):
-    """What the nodes know about a resource that does not exist yet."""
+    """The results of the preflight check for a resource that does not exist yet."""
 
     as_of: AsOf
     checks: tuple[CheckView, ...] = ()
     silent: tuple[str, ...] = ()
-    """The nodes that are up, but have not answered in time."""
+    """The nodes that are up, but did not respond in time."""
 
 
 def question_about(new: NewResource) -> CanRunRequest:
-    """Return the question if the nodes could run this new resource."""
+    """Build the preflight request for a new resource."""
     return CanRunRequest(type=new.type, properties=new.properties, name=new.name, possible_owners=new.possible_owners)

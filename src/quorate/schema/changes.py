@@ -1,4 +1,4 @@
-"""Defines how the API answers a change, and the inputs that several kinds of change have in common."""
+"""The API's response to a change, and the requests that several kinds of change share."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from quorate.schema.previews import Preview
 
 
 class ChangeResponse(Value, frozen=True, kw_only=True):
-    """The answer of the API to a request that changes something.
+    """The response to a request that changes something.
 
-    `outcome` is `accepted` if the caller did not ask the API to wait for the effect of the change.
+    `outcome` is `accepted` if the caller did not request to wait for the effect of the change.
     """
 
     id: str
@@ -30,21 +30,20 @@ class ChangeResponse(Value, frozen=True, kw_only=True):
     objects: tuple[ObjectChange, ...] = ()
     """What changes in each object, if the request contained a configuration file."""
     preview: Preview | None = None
-    """The effects that the change would have, if the caller asked for a preview.
+    """The effects that the change would have, if the caller requested a preview.
 
-    A preview changes nothing. In the answer to a preview, `outcome` is `preview`.
-    """
+    A preview changes nothing, and its `outcome` is `preview`."""
 
 
 OperationVerb: TypeAlias = Literal["move", "online", "drain", "evict", "rebuild-member", "upgrade"]
-"""What an operation does. `online` brings a group online on another node than its owner."""
+"""What an operation does. `online` starts a group on a node other than its owner."""
 
 
 class Operation(Value, frozen=True, kw_only=True):
-    """An operation that lasts longer than the request that began it."""
+    """A long-running operation, which outlasts the request that started it."""
 
     id: str
-    """The id of the change that began the operation. The answer to the change has it as `operation`."""
+    """The id of the change that started the operation. The response to that change has it as `operation`."""
     verb: OperationVerb
     kind: str
     """`group` or `node`."""
@@ -57,7 +56,7 @@ class Operation(Value, frozen=True, kw_only=True):
 
 
 class OperationList(Value, frozen=True, kw_only=True):
-    """The operations that are under way, the oldest first."""
+    """The operations in progress, oldest first."""
 
     as_of: AsOf
     operations: tuple[Operation, ...] = ()
@@ -70,7 +69,7 @@ class NewName(Value, frozen=True, kw_only=True):
 
 
 class ChangeRequest(Value, frozen=True, kw_only=True):
-    """One change, written as the request that would make it alone."""
+    """One change in a batch, written as the HTTP request that would make it alone."""
 
     method: str = "POST"
     """`POST`, `PATCH`, `PUT` or `DELETE`."""
@@ -80,11 +79,11 @@ class ChangeRequest(Value, frozen=True, kw_only=True):
 
 
 class SeveralChanges(Value, frozen=True, kw_only=True):
-    """The request to make several changes as one. Each change sees the changes before it."""
+    """The request to make several changes atomically. Each change sees the earlier ones."""
 
     changes: tuple[ChangeRequest, ...]
     title: str = ""
-    """What the changes do together, for the history. It keeps the first 200 characters."""
+    """A summary of the changes, for the history, which keeps the first 200 characters."""
 
 
 class PropertyChange(Value, frozen=True, kw_only=True):

@@ -1,4 +1,4 @@
-"""Requests and answers about checks, which every node runs."""
+"""API requests and responses for checks, which every node runs."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ class CheckSettings(Value, frozen=True, kw_only=True):
     """The settings of a check."""
 
     targets: tuple[str, ...] = ()
-    """What the check tries, such as `ping://192.0.2.1`. One target that succeeds is enough."""
+    """What the check probes, such as `ping://192.0.2.1`. One target that succeeds is enough."""
     user: str = ""
-    """The user who runs the commands among the targets."""
+    """The user that runs the targets which are commands."""
     interval_ms: int = 2_000
     timeout_ms: int = 2_000
     failures: int = 3
-    """The check has failed after so many failed tries in a row."""
+    """The number of consecutive failed attempts after which the check has failed."""
     recovery_ms: int = 60_000
-    """The check has passed again after this time without a failed try."""
+    """The time without a failed attempt after which the check passes again."""
     description: str = ""
     managed_by: str = ""
 
@@ -47,24 +47,24 @@ class CheckChange(Value, frozen=True, kw_only=True):
 
 
 class CheckOnNode(Value, frozen=True, kw_only=True):
-    """Shows what one node says about a check. *unknown*: the node is down, or has no result yet."""
+    """The result of a check on one node. *unknown*: the node is down, or has no result yet."""
 
     node: str
     state: ShownCheckState
     since: str = ""
     problem: str = ""
-    """The error because of which the check has failed."""
+    """The error that made the check fail."""
 
 
 class CheckView(NewCheck, frozen=True, kw_only=True):
-    """Shows a check, the groups that need it, and the result of each node."""
+    """A check, the groups that need it, and its result on each node."""
 
     groups: tuple[str, ...] = ()
     nodes: tuple[CheckOnNode, ...] = ()
 
 
 class CheckList(Value, frozen=True, kw_only=True):
-    """Shows all checks."""
+    """All checks."""
 
     as_of: AsOf
     checks: tuple[CheckView, ...]

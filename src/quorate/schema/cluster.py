@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about the cluster as a whole."""
+"""API requests and responses for the cluster as a whole."""
 
 from __future__ import annotations
 
@@ -15,33 +15,33 @@ class DestroyRequest(Value, frozen=True, kw_only=True):
 
 
 class GivenCertificate(Value, frozen=True, kw_only=True):
-    """The request to use a certificate of the site at the cluster's own address. Both texts are PEM."""
+    """The request to use a custom TLS certificate at the cluster address. Both fields are in PEM format."""
 
     certificate: str
-    """The certificate, and the intermediate certificates after it."""
+    """The certificate, followed by the intermediate certificates."""
     key: str
 
 
 class ClusterCertificateView(Value, frozen=True, kw_only=True):
-    """The certificate that clients see at the cluster's own address."""
+    """The certificate that clients see at the cluster address."""
 
     as_of: AsOf
     names: tuple[str, ...] = ()
     """The addresses and DNS names of the cluster. Empty if the cluster has no address of its own."""
     certificate: str = ""
-    """The certificate as PEM. Empty if the cluster has none, or makes it at the moment."""
+    """The certificate in PEM format. Empty if the cluster has none, or is still issuing it."""
     expires_at: str = ""
     from_site: bool = False
-    """True if an administrator gave the certificate."""
+    """True if an administrator provided the certificate."""
 
 
 class KeysAnswer(Value, frozen=True, kw_only=True):
-    """The cluster's answer to a machine that asks for the shared keys.
+    """The response to a machine that requests the shared keys.
 
-    The machine identifies itself by its public key.
+    The machine is identified by its public key.
     """
 
     held: NodeKeys | None = None
-    """The shared keys, if the machine that asks is a node of the cluster."""
+    """The shared keys, if the machine is a node of the cluster."""
     evicted: EvictedNode | None = None
     """The record of the machine's eviction, if the machine was a node and has been evicted."""

@@ -1,6 +1,7 @@
-"""Defines the configuration of a cluster as a value that people write in a file (decision 0191).
+"""The configuration of a cluster as users write it in a file (decision 0191).
 
-`wire.configuration_file` reads and writes the file. In the file, settings stand beside the other fields of an object.
+`wire.configuration_file` reads and writes the file. There, settings are on the same level as the other fields of an
+object.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ Settings = dict[str, PropertyValue]
 
 
 class ResourceEntry(Value, frozen=True, kw_only=True):
-    """A resource in a configuration file. Settings that it does not name have their defaults."""
+    """A resource in a configuration file. Settings that it omits have their defaults."""
 
     type: str
     properties: Settings = {}
@@ -38,7 +39,7 @@ class GroupEntry(Value, frozen=True, kw_only=True):
     """A group in a configuration file, with its resources by name."""
 
     state: DesiredState | None = None
-    """If the group should be online or offline. Without it, the group stays as it is, and a new group is offline."""
+    """The desired state. Without it, the group stays as it is, and a new group is offline."""
     depends_on: str = ""
     """The groups and group sets that the group waits for."""
     resources: dict[str, ResourceEntry] = {}
@@ -54,7 +55,7 @@ class GroupSetEntry(Value, frozen=True, kw_only=True):
 
 
 class FenceDeviceEntry(Value, frozen=True, kw_only=True):
-    """A fence device in a configuration file. `plugs` has the plug of each node by the name of the node."""
+    """A fence device in a configuration file. `plugs` maps node names to plugs."""
 
     agent: str
     plugs: dict[str, str] = {}
@@ -69,7 +70,7 @@ class FenceDeviceEntry(Value, frozen=True, kw_only=True):
 
 
 class AlertReceiverEntry(Value, frozen=True, kw_only=True):
-    """A receiver of alerts in a configuration file."""
+    """An alert receiver in a configuration file."""
 
     way: AlertWay
     target: str = ""
@@ -90,7 +91,7 @@ class Configuration(Value, frozen=True, kw_only=True):
     """
 
     managed_by: str = ""
-    """The mark of the file. Objects with this mark that are not in the file are removed."""
+    """The file's `managed_by` label. Objects with this label that are not in the file are removed."""
     cluster: Settings = {}
     nodes: dict[str, Settings] = {}
     networks: dict[str, Settings] = {}
@@ -109,7 +110,7 @@ class ConfigurationText(Value, frozen=True, kw_only=True):
 
 
 class ConfigurationRequest(Value, frozen=True, kw_only=True):
-    """The request to compare the cluster with a configuration file, or to change it as the file says."""
+    """The request to compare the cluster with a configuration file, or to apply the file."""
 
     text: str
     """The text of the file."""

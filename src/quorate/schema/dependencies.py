@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about dependencies between resources."""
+"""API requests and responses for dependencies between resources."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class DependencyRequest(Value, frozen=True, kw_only=True):
 
 
 class DependencyAnswer(Value, frozen=True, kw_only=True):
-    """Tells if a dependency of `resource` on the resource `on` could be added now, and what prevents it."""
+    """Whether a dependency of `resource` on the resource `on` could be added now, and what prevents it."""
 
     resource: str
     on: str
@@ -60,7 +60,7 @@ class ImpactView(Value, frozen=True, kw_only=True):
     resource: str
     group: str
     assumed: bool
-    """True if the resource is not online now, so that the answer assumes that the whole group is online."""
+    """True if the resource is not online now, so that the result assumes that the whole group is online."""
     goes_offline: tuple[str, ...]
     """The resources that would go offline, in the order in which they stop.
 

@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about drills."""
+"""API requests and responses for drills."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.schema.objects import AsOf
 
 
 class NewDrill(Value, frozen=True, kw_only=True):
-    """The request to begin a drill."""
+    """The request to start a drill."""
 
     kind: DrillKind
     target: str
@@ -16,7 +16,7 @@ class NewDrill(Value, frozen=True, kw_only=True):
 
 
 class DrilledGroupView(Value, frozen=True, kw_only=True):
-    """Shows how long a group did not work during a drill."""
+    """The downtime of a group during a drill."""
 
     group: str
     away_ms: int
@@ -33,13 +33,13 @@ class DrillView(Value, frozen=True, kw_only=True):
     at: str
     """When the drill was requested."""
     duration_s: float = 0.0
-    """The time from the beginning of the drill until the whole cluster worked again."""
+    """The time from the start of the drill until the whole cluster had recovered."""
     sentence: str
     groups: tuple[DrilledGroupView, ...] = ()
 
 
 class DrillList(Value, frozen=True, kw_only=True):
-    """Lists the recorded drills, the newest first."""
+    """The recorded drills, newest first."""
 
     as_of: AsOf
     drills: tuple[DrillView, ...] = ()

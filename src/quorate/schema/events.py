@@ -1,4 +1,4 @@
-"""Defines the form in which the API sends events of the cluster."""
+"""The format in which the API sends cluster events."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from quorate.model.base import Value
 
 
 class Event(Value, frozen=True, kw_only=True):
-    """One event of the cluster, as the node that sends the answer saw it."""
+    """One cluster event, as the responding node saw it."""
 
     id: str
     at: str
@@ -20,11 +20,11 @@ class Event(Value, frozen=True, kw_only=True):
 
 
 class DatabaseChange(Value, frozen=True, kw_only=True):
-    """Tells that the database has changed up to a revision, and for which groups the answers of the API differ now."""
+    """A notification that the cluster database has changed up to a revision, and which groups are affected."""
 
     generation: int
     revision: int
     groups: tuple[str, ...] = ()
     """The names of the changed groups."""
     others: bool = False
-    """True if something else has changed, too, so that the client must ask for everything again."""
+    """True if something else has changed too, so that the client must fetch everything again."""

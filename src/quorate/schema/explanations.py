@@ -1,4 +1,4 @@
-"""Defines the answers of the API that explain why groups, nodes and resources are in their present state."""
+"""API responses that explain why groups, nodes and resources are in their current state."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.schema.objects import AsOf, CopiesView, NodeState, ReasonView, Repl
 
 
 class CandidateView(Value, frozen=True, kw_only=True):
-    """Shows if a node can own a group, at which rank, and why."""
+    """Whether a node can own a group, at which rank, and why."""
 
     node: str
     owner: bool
@@ -24,7 +24,7 @@ class GroupExplanation(Value, frozen=True, kw_only=True):
     as_of: AsOf
     group: str
     headline: str
-    """The answer in one line, which no other field repeats: `web runs on n1, because n2 failed at 22:07.`"""
+    """A one-line summary, which no other field repeats: `web runs on n1, because n2 failed at 22:07.`"""
     state: GroupState
     owner: str
     running: bool
@@ -66,12 +66,12 @@ class ElsewhereView(Value, frozen=True, kw_only=True):
 
 
 class NodeExplanation(Value, frozen=True, kw_only=True):
-    """Explains why a node is in its state, why it owns or cannot own each group, and how far its drain is."""
+    """Explains why a node is in its state, why it owns or cannot own each group, and its drain progress."""
 
     as_of: AsOf
     node: str
     headline: str
-    """The answer in one line, which no other field repeats: `n2 is down, because it failed at 22:07.`"""
+    """A one-line summary, which no other field repeats: `n2 is down, because it failed at 22:07.`"""
     state: NodeState
     why_so: tuple[str, ...]
     what_would_help: tuple[str, ...] = ()
@@ -88,7 +88,7 @@ class ResourceExplanation(Value, frozen=True, kw_only=True):
     resource: str
     group: str
     headline: str
-    """The answer in one line, which no other field repeats: `site runs on n1, in group web.`"""
+    """A one-line summary, which no other field repeats: `site runs on n1, in group web.`"""
     state: ShownResourceState
     why_so: tuple[str, ...]
     waits_for: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about fault domains."""
+"""API requests and responses for fault domains."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class FaultDomainChange(Value, frozen=True, kw_only=True):
 
 
 class FaultDomainView(Value, frozen=True, kw_only=True):
-    """Shows a fault domain."""
+    """A fault domain: a site, a rack or a chassis."""
 
     name: str
     kind: FaultDomainKind
@@ -37,10 +37,10 @@ class FaultDomainView(Value, frozen=True, kw_only=True):
     description: str = ""
     location: str = ""
     nodes: tuple[str, ...] = ()
-    """The nodes that are in this fault domain, but in no smaller one."""
+    """The nodes that are directly in this fault domain, and not in one of its children."""
 
 
 class FaultDomainList(Value, frozen=True, kw_only=True):
-    """Lists all fault domains, each one after the one that contains it. The same list can be imported."""
+    """All fault domains, each after its parent. The same list can be imported."""
 
     domains: tuple[FaultDomainView, ...]

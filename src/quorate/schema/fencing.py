@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about fence devices."""
+"""API requests and responses for fence devices."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class FenceAttemptView(Value, frozen=True, kw_only=True):
 
 
 class FenceDeviceView(Value, frozen=True, kw_only=True):
-    """The settings of a fence device. Of secret parameters it contains only the names, not the values."""
+    """The settings of a fence device. It contains the names of secret parameters, but not their values."""
 
     name: str
     agent: str
@@ -84,7 +84,7 @@ class FenceDeviceList(Value, frozen=True, kw_only=True):
 
 
 class FenceCheck(Value, frozen=True, kw_only=True):
-    """One call of the fence agent during a test, which switches nothing off.
+    """One call of the fence agent during a test, which powers nothing off.
 
     `node` is empty if the call checks the fence device as a whole.
     """
@@ -96,7 +96,7 @@ class FenceCheck(Value, frozen=True, kw_only=True):
 
 
 class FenceTest(Value, frozen=True, kw_only=True):
-    """The result of a test of a fence device. The node `answered_by` has made the test."""
+    """The result of testing a fence device. The node `answered_by` ran the test."""
 
     device: str
     answered_by: str

@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about group sets."""
+"""API requests and responses for group sets."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from quorate.model.base import Value
 from quorate.model.resources.resource_type import NEVER_MS
 
 ALL_GROUPS = NEVER_MS
-"""The number by which WSFC means "all groups" in a startup count. All its 32 bits are set."""
+"""The value with which WSFC means "all groups" in a startup count: all 32 bits set."""
 
 
 class GroupSetRequest(Value, frozen=True, kw_only=True):
@@ -32,7 +32,7 @@ class GroupSetRequest(Value, frozen=True, kw_only=True):
 
 
 class GroupSetView(Value, frozen=True, kw_only=True):
-    """Shows the settings of a group set, and if the set is ready, so that the groups that wait for it can start."""
+    """The settings of a group set, and whether it is ready, so that the groups that wait for it can start."""
 
     id: str
     name: str

@@ -1,4 +1,4 @@
-"""Defines the inputs of the API about groups."""
+"""API requests for groups."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from quorate.model.resources.properties import PropertyValue
 
 
 class NewGroup(Value, frozen=True, kw_only=True):
-    """The request to create a group. `preferred_owners` contains names of nodes, the best one first."""
+    """The request to create a group. `preferred_owners` contains node names, the most preferred first."""
 
     name: str
     preferred_owners: tuple[str, ...] = ()
@@ -23,27 +23,26 @@ class MoveRequest(Value, frozen=True, kw_only=True):
     return_on_error: bool = False
     """Move the group back if it does not come online on the target node. A group with replicas always goes back."""
     queue: bool = False
-    """True if the request should wait while the group cannot move.
+    """True to queue the request while the group cannot move.
 
-    The request waits until the group can move, or until somebody cancels the move.
-    """
+    It stays queued until the group can move, or until the move is canceled."""
 
 
 class ReplicaChoice(Value, frozen=True, kw_only=True):
-    """Names the node whose replica restarts, or gets a new copy."""
+    """The node whose replica is restarted or rebuilt."""
 
     node: str
 
 
 class MaintenanceRequest(Value, frozen=True, kw_only=True):
-    """The request to begin or end the maintenance of an object.
+    """The request to start or end the maintenance of an object.
 
-    The cluster records who begins the maintenance, and why.
+    The cluster records who starts the maintenance, and why.
     """
 
     on: bool = True
     for_s: int = 0
-    """The number of seconds after which the maintenance ends automatically, or 0 if a person must end it."""
+    """The number of seconds after which the maintenance expires, or 0 if it must be ended manually."""
 
 
 class AdoptionRequest(Value, frozen=True, kw_only=True):
@@ -51,4 +50,4 @@ class AdoptionRequest(Value, frozen=True, kw_only=True):
 
     node: str
     folder: str = ""
-    """A folder beside the data folder, which then takes its place. Empty: the data folder itself."""
+    """A directory beside the data directory, which then replaces it. Empty means the data directory itself."""

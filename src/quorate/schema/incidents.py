@@ -1,4 +1,4 @@
-"""Defines the answers of the API about incidents."""
+"""API responses for incidents."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ class IncidentLine(Value, frozen=True, kw_only=True):
 
     id: str
     at: str
-    """The time when the incident began, in UTC."""
+    """The time when the incident started, in UTC."""
     cause: str
     nodes: tuple[str, ...]
     duration_ms: int
@@ -23,12 +23,12 @@ class IncidentLine(Value, frozen=True, kw_only=True):
 
 
 class IncidentList(Value, frozen=True, kw_only=True):
-    """Lists the recorded incidents, the newest first."""
+    """The recorded incidents, newest first."""
 
     as_of: AsOf
     incidents: tuple[IncidentLine, ...] = ()
     total: int = 0
-    """The number of incidents that match the request, also those that are not in this part of the list."""
+    """The number of incidents that match the request, including those that are not on this page."""
 
 
 class IncidentGroupView(Value, frozen=True, kw_only=True):
@@ -43,7 +43,7 @@ class IncidentGroupView(Value, frozen=True, kw_only=True):
 
 
 class IncidentView(Value, frozen=True, kw_only=True):
-    """Shows the cause of an incident, its course, and how long each part of it took."""
+    """The cause of an incident, its timeline, and the duration of each phase."""
 
     as_of: AsOf
     id: str
@@ -58,7 +58,7 @@ class IncidentView(Value, frozen=True, kw_only=True):
     timeline: tuple[IncidentEntry, ...] = ()
     recorded_by: str = ""
     notes: tuple[IncidentNote, ...] = ()
-    """The notes of people, the oldest first."""
+    """The notes that users added, oldest first."""
 
 
 class NewNote(Value, frozen=True, kw_only=True):

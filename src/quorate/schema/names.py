@@ -1,4 +1,4 @@
-"""The part of every list of objects that the completion of a shell needs."""
+"""The subset of each object list that shell completion needs."""
 
 from __future__ import annotations
 
@@ -9,20 +9,20 @@ from quorate.model.resources.names import full_name
 
 
 class Named(Value, frozen=True, kw_only=True):
-    """Any object of the cluster."""
+    """Any cluster object, reduced to its name."""
 
     name: str
 
 
 class Member(Value, frozen=True, kw_only=True):
-    """A resource."""
+    """A resource, reduced to its name and group."""
 
     name: str
     group: str
 
 
 class Names(Value, frozen=True, kw_only=True):
-    """Any list of objects. An answer has one of these fields."""
+    """Any list of objects. A response has one of these fields."""
 
     nodes: tuple[Named, ...] = ()
     groups: tuple[Named, ...] = ()
@@ -33,7 +33,7 @@ class Names(Value, frozen=True, kw_only=True):
     types: tuple[str, ...] = ()
 
     def all(self) -> list[str]:
-        """Return the names in the list. A resource is also named without its group, if no other one has its name."""
+        """Return the names in the list. A resource with a unique name is also listed without its group."""
         found = (*self.nodes, *self.groups, *self.networks, *self.devices, *self.receivers)
         counts = Counter(one.name.casefold() for one in self.resources)
         resources = [full_name(one.group, one.name) for one in self.resources]

@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about networks, and about the paths between nodes."""
+"""API requests and responses for networks, and for the paths between nodes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class ReceivedHeartbeat(Value, frozen=True, kw_only=True):
 
 
 class PathView(Value, frozen=True, kw_only=True):
-    """Shows one direction of a path: how well the node `hearer` hears the node `sender` over `network`."""
+    """One direction of a path: how well the node `hearer` receives the heartbeats of `sender` over `network`."""
 
     network: str
     hearer: str
@@ -28,17 +28,16 @@ class PathView(Value, frozen=True, kw_only=True):
     silence_limit_ms: int = 0
     """The time without a heartbeat after which the path counts as lost, in ms."""
     measured: bool
-    """False if the node `hearer` did not answer.
+    """False if the node `hearer` did not respond.
 
-    Without an answer, only `heard` is valid: it shows what the node `hearer` last wrote to the database.
-    """
+    Then only `heard` is valid: it shows what that node last wrote to the cluster database."""
     round_trip_us: int = -1
     """The smoothed round-trip time of heartbeats in µs, or -1 if there is no measurement."""
     expected: int = 0
     """The number of heartbeats that should have arrived recently."""
     missing: int = 0
     loss: float = 0.0
-    """The part of the expected heartbeats that did not arrive, from 0 to 1."""
+    """The fraction of the expected heartbeats that did not arrive, from 0 to 1."""
     silent_ms: int = -1
     """The time since the last heartbeat in ms, or -1 if no heartbeat has arrived."""
     history: tuple[ReceivedHeartbeat, ...] = ()
@@ -46,14 +45,14 @@ class PathView(Value, frozen=True, kw_only=True):
 
 
 class NodePaths(Value, frozen=True, kw_only=True):
-    """Lists the paths over which one node hears the other nodes."""
+    """The paths over which one node receives the heartbeats of the other nodes."""
 
     node: int
     paths: tuple[PathView, ...]
 
 
 class PathMatrix(Value, frozen=True, kw_only=True):
-    """Lists the paths between all nodes that are up, sorted by network, hearer and sender."""
+    """The paths between all nodes that are up, sorted by network, receiver and sender."""
 
     as_of: AsOf
     paths: tuple[PathView, ...]

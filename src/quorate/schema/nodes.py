@@ -1,4 +1,4 @@
-"""Defines the inputs of the API about nodes."""
+"""API requests for nodes."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class ResumeRequest(Value, frozen=True, kw_only=True):
 
 
 class ConfirmOffRequest(Value, frozen=True, kw_only=True):
-    """The request to confirm that a node is off.
+    """The request to confirm that a node is powered off.
 
     `name` repeats the name of the node, so that nobody confirms the wrong node.
     """
@@ -34,10 +34,10 @@ class ConfirmOffRequest(Value, frozen=True, kw_only=True):
 
 
 class RebuildRequest(Value, frozen=True, kw_only=True):
-    """The request to create a node's member of the database again."""
+    """The request to rebuild a node's etcd member."""
 
     force: bool = False
-    """True if the member should be created again even if it works."""
+    """True to rebuild the member even if it is healthy."""
 
 
 class EvictRequest(Value, frozen=True, kw_only=True):

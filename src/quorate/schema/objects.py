@@ -1,4 +1,4 @@
-"""Defines how the API, the command line and the console show the cluster and its objects (design §7).
+"""The views of the cluster and its objects that the API, the CLI and the console show (design §7).
 
 The functions in `control.queries` create these views.
 """
@@ -23,9 +23,9 @@ DesiredState = Literal["online", "offline"]
 
 
 class AsOf(Value, frozen=True, kw_only=True):
-    """Tells which state of the database an answer shows.
+    """The state of the cluster database that a response reflects.
 
-    `age_s` is the time since the answering node last knew that its replica was complete.
+    `age_s` is the time since the responding node last knew that its cache was up to date.
     """
 
     generation: int
@@ -35,11 +35,11 @@ class AsOf(Value, frozen=True, kw_only=True):
 
 
 class SettingView(Value, frozen=True, kw_only=True):
-    """Shows a property for people."""
+    """A property, formatted for display."""
 
     name: str
     value: PropertyValue
-    """A number is a text with its unit, or a word: `1 h`, `never`."""
+    """Numbers are formatted with their unit, or as a word: `1 h`, `never`."""
 
 
 class NodeView(Value, frozen=True, kw_only=True):
@@ -49,10 +49,9 @@ class NodeView(Value, frozen=True, kw_only=True):
     name: str
     state: NodeState
     since: str = ""
-    """The time when the node got into its state, or an empty text if that time is not known.
+    """The time when the node entered its state, or empty if unknown.
 
-    For a node that is up, this is the time when the cluster admitted the node, even if it was paused since then.
-    """
+    For a node that is up, this is when the cluster admitted it, even if it has been paused since."""
     coordinator: bool = False
     voter: bool = False
     weight: int = 1
@@ -67,30 +66,25 @@ class NodeView(Value, frozen=True, kw_only=True):
     groups: tuple[str, ...] = ()
     incarnation: str = ""
     proof: str = ""
-    """The proof that nothing runs any more from the node's last incarnation.
-
-    The text is empty if the node is not down.
-    """
+    """The proof that nothing from the node's last incarnation is still running. Empty if the node is not down."""
     attestation: str = ""
-    """Tells who confirmed that the node is off, when and why.
+    """Who confirmed that the node is powered off, when and why.
 
-    The field is set if the node is down, or if the node is suspected and is about to be declared down.
-    """
+    The field is set if the node is down, or is suspected and about to be declared down."""
     suspected: bool = False
-    """True if other nodes do not hear the node. The node is declared down unless it clears the suspicion in time."""
+    """True if other nodes miss the node's heartbeats. It is declared down unless it clears the suspicion in time."""
     version: str = ""
     release: int
     lowest_release: int
-    """The oldest release that the node can work together with.
+    """The oldest release that the node is compatible with.
 
-    `version` and `release` tell what the node runs now or last ran.
-    """
+    `version` and `release` say what the node runs now or last ran."""
     etcd: str = ""
-    """The version of etcd with which the node's member of the database last ran."""
+    """The etcd version that the node's etcd member last ran."""
     installed_etcd: str = ""
-    """The version with which the member would start now."""
+    """The etcd version that the member would run if it started now."""
     quarantined_until: str = ""
-    """The time when the node's quarantine ends, in UTC, or an empty text if the node is not in quarantine."""
+    """The time when the node's quarantine ends, in UTC. Empty if the node is not in quarantine."""
     failures: int = 0
     """The number of the node's failures that count for a quarantine.
 
@@ -101,27 +95,24 @@ class NodeView(Value, frozen=True, kw_only=True):
     free_capacity: dict[str, int] = {}
     """The part of `capacity` that the groups on the node leave free."""
     processes: dict[str, int] = {}
-    """The process ids of the node's processes, by name.
-
-    Only the node that answers the request shows its process ids.
-    """
+    """The PIDs of the node's processes, by name. Only the responding node shows them."""
     settings: tuple[SettingView, ...] = ()
     """The properties that differ from their defaults, or all of them on request."""
 
 
 class ReasonView(Value, frozen=True, kw_only=True):
-    """Shows a reason as data, so that a program can link to its objects, or write a sentence of its own.
+    """A machine-readable reason, so that a program can link to its objects or write its own sentence.
 
     `docs/reference/messages.md` lists the codes with their sentences, which contain the node, `subject` and `detail`.
     """
 
     code: str
     node: str = ""
-    """The name of the node that the reason is about, or an empty text if it is about none."""
+    """The name of the node that the reason is about, or empty if there is none."""
     subject: str = ""
     detail: str = ""
     text: str
-    """The sentence for people."""
+    """The human-readable sentence."""
 
 
 class FailureCounts(Value, frozen=True, kw_only=True):
@@ -153,15 +144,15 @@ class ResourceView(Value, frozen=True, kw_only=True):
     node.
     """
     health_check: str = ""
-    """What the additional health check has found, as words such as `passes`; empty if there is no result."""
+    """The result of the additional health check, as text such as `passes`. Empty if there is no result."""
     restarts: int = 0
     failures: FailureCounts = FailureCounts()
     changed_at: str = ""
-    """The time when the resource's owner saw the state change, or an empty text if that time is not known."""
+    """The time when the resource's owner saw the state change, or empty if unknown."""
     last_failure: str = ""
     failed_at: str = ""
     restart_at: str = ""
-    """The time of the next restart if the resource has failed and waits for its restart delay, or an empty text."""
+    """The time of the next restart, if the resource has failed and is in its restart delay. Otherwise empty."""
     retry_at: str = ""
     """The time of the next attempt to start the resource after all restarts failed.
 
@@ -172,7 +163,7 @@ class ResourceView(Value, frozen=True, kw_only=True):
     stop_ms: int = 0
     """How long the last stop of the resource took, or 0 if that is not known."""
     flags: dict[str, str] = {}
-    """What people should know about the resource besides its state: each flag with its explanation."""
+    """Notable conditions of the resource besides its state: each flag with its explanation."""
     depends_on: str = ""
     starts_after: tuple[str, ...] = ()
     possible_owners: tuple[str, ...] = ()
@@ -187,24 +178,24 @@ class ResourceView(Value, frozen=True, kw_only=True):
 
     @property
     def full_name(self) -> str:
-        """The name with the group, such as `web/address`, which no other resource has."""
+        """The unique name including the group, such as `web/address`."""
         return full_name(self.group, self.name)
 
 
 class ReplicaView(Value, frozen=True, kw_only=True):
-    """Shows the replica on one node.
+    """The replica on one node.
 
-    While the cluster is choosing a primary, a complete replica has `answered` or is `silent`.
+    While the cluster is choosing a primary, the role of an in-sync replica is `answered` or `silent`.
     """
 
     node: str
     role: ReplicaRole
     lag: Lag | None = None
-    """How far the replica is behind the primary, up to 5 s ago. None for the primary, and if that is not known."""
+    """The replication lag, measured up to 5 s ago. None for the primary, and if it is unknown."""
     detail: str = ""
-    """Why the replica is stalled, or how far its new copy is."""
+    """Why the replica is stalled, or the progress of its base backup or resync."""
     pending: tuple[str, ...] = ()
-    """The changes that the replica uses only after a restart."""
+    """The changes that take effect only after the replica restarts."""
 
 
 class ReplicationView(Value, frozen=True, kw_only=True):
@@ -212,7 +203,7 @@ class ReplicationView(Value, frozen=True, kw_only=True):
 
     resource: str
     acknowledged: str
-    """Says which nodes have a change before it is acknowledged."""
+    """Which nodes have a change before it is acknowledged."""
     replicas: tuple[ReplicaView, ...]
     commits_wait: bool = False
     """True if fewer replicas follow the primary than the property `required_standbys` demands."""
@@ -221,22 +212,22 @@ class ReplicationView(Value, frozen=True, kw_only=True):
 
 
 class CopyView(Value, frozen=True, kw_only=True):
-    """Shows what one node has of a group with copies."""
+    """The instance of a cloned group on one node."""
 
     node: str
     state: GroupState
     detail: str = ""
-    """Why no copy works there, or why the copy should end."""
+    """Why no instance is working there, or why the instance should stop."""
 
 
 class CopiesView(Value, frozen=True, kw_only=True):
-    """Shows where the copies of a group work. `GET /v1/groups/GROUP@NODE` shows one of them as a group."""
+    """The instances of a cloned group. `GET /v1/groups/GROUP@NODE` shows one of them as a group."""
 
     place: str
-    """Where the group works, in words: `2 of 3 nodes`."""
+    """Where the group runs, as text: `2 of 3 nodes`."""
     working: int
     wanted: int
-    """How many copies would run if all nodes were up."""
+    """How many instances would run if all nodes were up."""
     nodes: tuple[CopyView, ...] = ()
 
 
@@ -249,7 +240,7 @@ class GroupView(Value, frozen=True, kw_only=True):
     desired_state: DesiredState
     owner: str = ""
     since: str = ""
-    """The time when the group was given to this owner, or an empty text if that time is not known."""
+    """The time when the group was assigned to this owner, or empty if unknown."""
     moving_to: str = ""
     assignment: int = 0
     cause: str = ""
@@ -271,7 +262,7 @@ class GroupView(Value, frozen=True, kw_only=True):
     replication: ReplicationView | None = None
     """The replicas of the replicated resource, if the group has one."""
     copies: CopiesView | None = None
-    """The copies, if the group has some. Such a group has no owner, and is online as long as one copy is."""
+    """The instances, if the group is cloned. Such a group has no owner, and is online as long as one instance is."""
     properties: dict[str, PropertyValue] = {}
     depends_on: str = ""
     """The groups and group sets that the group waits for."""
@@ -280,17 +271,17 @@ class GroupView(Value, frozen=True, kw_only=True):
 
 
 class GroupPlaces(Value, frozen=True, kw_only=True):
-    """Tells on which nodes a group could run now."""
+    """The nodes on which a group could run now."""
 
     group: str
     could: tuple[str, ...] = ()
-    """The nodes that could take the group, the best one first. The present owner is not included."""
+    """The nodes that could take the group, best first. The current owner is not included."""
     cannot: tuple[str, ...] = ()
     """The nodes that are up, but cannot take the group. `GET /v1/groups/NAME/explanation` says why."""
 
 
 class PlacesList(Value, frozen=True, kw_only=True):
-    """Tells for all groups on which nodes they could run now."""
+    """For all groups, the nodes on which they could run now."""
 
     as_of: AsOf
     groups: tuple[GroupPlaces, ...]
@@ -303,7 +294,7 @@ class StoreView(Value, frozen=True, kw_only=True):
     voters_up: tuple[str, ...] = ()
     majority: int = 0
     further_losses: int = 0
-    """The number of voters that can still be lost before the database accepts no changes any more."""
+    """The number of voters that can still be lost before the cluster database stops accepting changes."""
     votes: str = "static"
 
 
@@ -318,10 +309,7 @@ class InterfaceView(Value, frozen=True, kw_only=True):
     state_value: int
     adapter: str = ""
     adapter_id: str = ""
-    """An id of the adapter that never changes, because it is made from the hardware address.
-
-    The id is empty if the adapter has no hardware address.
-    """
+    """A stable id of the adapter, derived from its MAC address. Empty if the adapter has none."""
     has_link: bool = True
     """True if the adapter has a link, for example because its cable is plugged in."""
     address: str = ""
@@ -367,7 +355,7 @@ class HeartbeatIntervalsView(Value, frozen=True, kw_only=True):
 
 
 class LeaseChoice(Value, frozen=True, kw_only=True):
-    """One value for `lease_ms`, with what it costs and what it gains."""
+    """One possible value for `lease_ms`, with its trade-offs."""
 
     lease_ms: int
     words: str
@@ -379,16 +367,15 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
     id: str
     name: str
     address: str = ""
-    """The cluster's own address. Empty if it has none."""
+    """The virtual IP of the cluster itself. Empty if it has none."""
     as_of: AsOf
     profile: str
     coordinator: str
     epoch: int
     takeover_bound_s: float
-    """The longest time from the loss of a node until its groups may start elsewhere (design §4).
+    """The maximum time from the loss of a node until its groups may start elsewhere (design §4).
 
-    Commits to the database and the start of the resources take additional time.
-    """
+    Commits to the cluster database and the start of the resources take additional time."""
     heartbeat_ms: int
     """The time between two heartbeats within a subnet.
 
@@ -408,11 +395,11 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
     """The results of scheduled backups. None if no scheduled backup was ever due."""
     problems: tuple[Problem, ...] = ()
     lease_ms: int = 0
-    """How long a node may run resources without news from the others."""
+    """How long a node may run resources without renewing its lease."""
     cannot_suspend: dict[str, str] = {}
-    """The nodes that end all their groups when their lease expires, each with the reason."""
+    """The nodes that kill all their groups when their lease expires, each with the reason."""
     lease_choices: tuple[LeaseChoice, ...] = ()
-    """The leases for a cluster with disks, the recommended one first. Empty if somebody has chosen."""
+    """The lease options for a cluster with disks, the recommended one first. Empty once one is chosen."""
     advice: tuple[Problem, ...] = ()
     """Settings that do not suit what the nodes have measured. Unlike problems, they cause no alert."""
 
@@ -430,7 +417,7 @@ class GroupList(Value, frozen=True, kw_only=True):
     as_of: AsOf
     groups: tuple[GroupView, ...]
     total: int = 0
-    """The number of groups that match the request, also those that are not in this part of the list."""
+    """The number of groups that match the request, including those that are not on this page."""
 
 
 class ResourceList(Value, frozen=True, kw_only=True):
@@ -439,7 +426,7 @@ class ResourceList(Value, frozen=True, kw_only=True):
     as_of: AsOf
     resources: tuple[ResourceView, ...]
     total: int = 0
-    """The number of resources that match the request, also those that are not in this part of the list."""
+    """The number of resources that match the request, including those that are not on this page."""
 
 
 class NetworkList(Value, frozen=True, kw_only=True):
@@ -457,32 +444,28 @@ class InterfaceList(Value, frozen=True, kw_only=True):
 
 
 class WhoAmI(Value, frozen=True, kw_only=True):
-    """Tells the caller of the API which name and role the answering node knows for the caller."""
+    """The name and role under which the responding node knows the caller."""
 
     name: str
     role: str
     node: str
     as_of: AsOf | None = None
-    """The state of the database that the answering node knows. Views with the same revision have the same content."""
+    """The state of the cluster database that the responding node has. Views of the same revision are identical."""
     outdated: Problem | None = None
-    """Says why all answers of this node are outdated. None if the database answers the node."""
+    """Why all responses of this node are stale. None if the node can reach the cluster database."""
     certificate_expires_s: int = 0
-    """The time when the caller's certificate expires, in seconds since 1970.
-
-    0 if the caller is not a person with a certificate.
-    """
+    """The Unix time at which the caller's certificate expires. 0 if the caller is not a user with a certificate."""
     certificate_renews: bool = False
     """True if the caller may renew this certificate."""
     endpoints: tuple[str, ...] = ()
-    """The addresses at which the nodes offer the API."""
+    """The addresses at which the nodes serve the API."""
     servers: tuple[str, ...] = ()
     """The SHA-256 hashes of the nodes' public keys."""
     authority: str = ""
-    """The certificates of the node authority in PEM format, with which other programs check the nodes.
+    """The certificates of the node CA in PEM format, against which other programs verify the nodes.
 
-    Empty if the caller is not a person with a certificate.
-    """
+    Empty if the caller is not a user with a certificate."""
     time_s: float = 0.0
-    """The clock of the node, in seconds since 1970. A client that chooses the ids of its changes uses this time."""
+    """The node's clock, as Unix time. A client that chooses the ids of its changes uses this time."""
     lease_over: bool = False
-    """True if the node has lost its lease, so that it has ended its groups."""
+    """True if the node has lost its lease, and has therefore stopped its groups."""

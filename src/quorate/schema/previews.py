@@ -1,6 +1,6 @@
-"""Defines how the API, the command line and the console show previews and forecasts (design §5).
+"""The views of previews and forecasts that the API, the CLI and the console show (design §5).
 
-`control.queries.forecast` creates these previews and forecasts.
+`control.queries.forecast` creates them.
 """
 
 from __future__ import annotations
@@ -26,11 +26,10 @@ class StepView(Value, frozen=True, kw_only=True):
     anyway: bool = False
     """True if this step would also happen without the previewed change."""
     away_ms: int = 0
-    """How long the group will probably be away because of this step, or 0 if that is not known.
+    """The estimated downtime of the group because of this step, or 0 if unknown.
 
     This is the time that its resources took to stop and to start last time. Only a step that moves a group, or that
-    starts stopped resources again, has it.
-    """
+    starts stopped resources again, has it."""
     delays: tuple[str, ...] = ()
     """What the clients of a replicated database would wait for, such as a replica that is far behind."""
 
@@ -56,10 +55,9 @@ class Preview(Value, frozen=True, kw_only=True):
     as_of: AsOf
     of: str
     digest: str = ""
-    """Identifies what this preview says.
+    """A digest of this preview.
 
-    With `if_preview=DIGEST`, the change is made only if its preview still says the same.
-    """
+    With `if_preview=DIGEST`, the change is made only if its preview is still the same."""
     has_changes: bool = True
     """False if the cluster is in the requested state already, so that the command would write nothing."""
     steps: tuple[StepView, ...] = ()
@@ -70,12 +68,11 @@ class Preview(Value, frozen=True, kw_only=True):
     A drain is not complete until these groups have moved.
     """
     settled: bool = True
-    """False if the previewed steps would never end."""
+    """False if the previewed steps would never converge."""
     keeps_majority: bool = True
-    """False if the cluster would lose its majority and could decide nothing any more.
+    """False if the cluster would lose its quorum, and could no longer make decisions.
 
-    Groups on the remaining nodes stop if their nodes cannot renew their leases. `steps` names these groups.
-    """
+    Groups on the remaining nodes stop if their nodes cannot renew their leases. `steps` names these groups."""
     further_losses: int | None = None
     """The number of voters, no matter which, that could still be lost after the previewed loss.
 
@@ -106,11 +103,12 @@ class LossView(Value, frozen=True, kw_only=True):
     moves: tuple[StepView, ...] = ()
     """One step for each group that the loss would move, put on hold, stop or start.
 
-    Each step leads from the group's present state to its final state. Three kinds of step leave the group on its node:
+    Each step leads from the group's current state to its final state. Three kinds of step leave the group on its
+    node:
+
     - *stop*: the group goes offline.
     - *start*: the group comes online.
-    - *stay*: the group goes offline and then comes online again.
-    """
+    - *stay*: the group goes offline and then comes online again."""
     unserved: tuple[UnservedView, ...] = ()
     """The groups that would go offline because of the loss and stay offline.
 

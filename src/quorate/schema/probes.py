@@ -1,4 +1,4 @@
-"""Defines what machines send to each other during a validation, and the check of machines that want to join."""
+"""The probes that machines exchange during a validation, and the check of machines that want to join."""
 
 from __future__ import annotations
 
@@ -9,27 +9,27 @@ from quorate.schema.validation import LockTrial, ReservationTrial
 
 
 class Target(Value, frozen=True, kw_only=True):
-    """One of the machines, its address on each network that it shares with others, and its ports."""
+    """A machine to probe: its address on each shared network, and its ports."""
 
     host_name: str
     addresses: dict[str, str]
     udp_port: int
     tcp_ports: tuple[int, ...]
     permit: str = ""
-    """The permit with which this machine answers, in hexadecimal, if it is a node of a running cluster. Its sentinel
-    uses the port for heartbeats, and answers nothing without a permit (`wire.probe_permit`)."""
+    """The probe permit in hexadecimal, if this machine is a node of a running cluster. Its sentinel uses the port
+    for heartbeats, and ignores probes without a permit (`wire.probe_permit`)."""
 
 
 class ProbePlan(Value, frozen=True, kw_only=True):
-    """Says which machines send packets to each other. The nodes of a running cluster send none to each other."""
+    """Which machines send probe packets to each other. The nodes of a running cluster do not probe each other."""
 
     own: int
-    """The place of the machine that gets this plan in `machines`."""
+    """The index in `machines` of the machine that receives this plan."""
     secret: str
     """32 hexadecimal digits. Packets without this secret are ignored."""
     machines: tuple[Target, ...]
     disks: tuple[str, ...] = ()
-    """The disks to reserve for a moment. No machine uses them."""
+    """The disks to reserve briefly as a test. No machine uses them."""
 
     @property
     def has_nodes(self) -> bool:
@@ -38,35 +38,35 @@ class ProbePlan(Value, frozen=True, kw_only=True):
 
 
 class SentProbe(Value, frozen=True, kw_only=True):
-    """The packets that a machine has sent to another one over one network."""
+    """The probe packets that a machine has sent to another over one network."""
 
     receiver: int
     network: str
     sent: int
     large_bytes: int
     answered: int = 0
-    """The number of small packets that were answered."""
+    """The number of small packets that got a reply."""
     large_answered: int = 0
-    """The number of large packets that were answered. Only nodes of a running cluster answer them."""
+    """The number of large packets that got a reply. Only nodes of a running cluster reply to them."""
     round_trip_us: int = -1
     shortest_us: int = -1
     blocked_ports: tuple[str, ...] = ()
 
 
 class SentProbes(Value, frozen=True, kw_only=True):
-    """Everything that one machine has sent."""
+    """The results of all probes that one machine has sent."""
 
     probes: tuple[SentProbe, ...] = ()
     locks: dict[str, LockTrial] = {}
-    """For each shared folder: what happened when this machine tried to take the lock of the first machine."""
+    """For each shared directory: what happened when this machine tried to take the first machine's lock."""
     reservations: dict[str, ReservationTrial] = {}
     """For each disk of the plan: what happened when this machine tried to reserve it."""
     names: dict[str, tuple[str, ...]] = {}
-    """The addresses that a node of a running cluster finds for the host name of each machine."""
+    """The addresses to which a node of a running cluster resolves the host name of each machine."""
 
 
 class JoiningCheck(Value, frozen=True, kw_only=True):
-    """The request to check machines that want to join. They must listen already, as the plan says."""
+    """The request to check machines that want to join. They must already be listening, as the plan says."""
 
     plan: ProbePlan
     machines: dict[str, EnrolmentRequest]
@@ -74,9 +74,9 @@ class JoiningCheck(Value, frozen=True, kw_only=True):
 
 
 class JoiningAnswer(Value, frozen=True, kw_only=True):
-    """Says if the cluster would accept the machines, and what its nodes have sent to them."""
+    """Whether the cluster would accept the machines, and the probes that its nodes have sent to them."""
 
     refusals: dict[str, tuple[Problem, ...]]
     """For each machine: everything that would prevent it from joining."""
     sent: dict[str, SentProbes]
-    """For each node that has answered: the packets that it has sent to the machines."""
+    """For each node that responded: the packets that it has sent to the machines."""

@@ -1,4 +1,4 @@
-"""Defines how the API answers a request that it does not carry out."""
+"""The error response of the API."""
 
 from __future__ import annotations
 
@@ -7,6 +7,6 @@ from quorate.model.problems import Problem
 
 
 class ProblemDocument(Value, frozen=True, kw_only=True):
-    """The answer to every request that is not carried out: a list of problems."""
+    """The response to every request that is not executed: a list of problems."""
 
     problems: tuple[Problem, ...]

@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about properties of the cluster and its objects."""
+"""API requests and responses for the properties of the cluster and its objects."""
 
 from __future__ import annotations
 

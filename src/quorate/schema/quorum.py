@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about quorum and votes."""
+"""API requests and responses for quorum and votes."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ class QuorumRequest(Value, frozen=True, kw_only=True):
     witness: str | None = None
     """The address of a witness host that has joined, as `address:port`."""
     share: str | None = None
-    """A folder on a network share, in which a light witness keeps its record."""
+    """A directory on a network share, in which a light witness keeps its record."""
     s3: str | None = None
     """An S3 bucket, in which a light witness keeps its record: `s3://BUCKET/PREFIX?region=NAME&endpoint=URL`."""
     azure: str | None = None
     """An Azure container, in which a light witness keeps its record: `azure://CONTAINER/PREFIX?account=NAME`."""
     dynamic_votes: bool | None = None
     lower_priority_node: str | None = None
-    """The name of the node with lower priority, or an empty text for none."""
+    """The name of the node with lower priority, or an empty string for none."""
 
 
 class VoterView(Value, frozen=True, kw_only=True):
-    """Shows an object that has a vote or could get one."""
+    """A node, storage or witness that has a vote or could get one."""
 
     name: str
     kind: str
@@ -40,11 +40,11 @@ class VoterView(Value, frozen=True, kw_only=True):
     up: bool
     weight: int = 1
     quorum_if_lost: QuorumAfterLoss
-    """Tells if the cluster would keep its quorum or lose it if this voter were lost now."""
+    """Whether the cluster would keep or lose its quorum if this voter were lost now."""
 
 
 class QuorumView(Value, frozen=True, kw_only=True):
-    """Shows which part of the cluster may go on after a loss, and which losses the cluster can survive."""
+    """The quorum model, the voters, and the losses that the cluster can survive."""
 
     as_of: AsOf
     model: str
@@ -62,9 +62,9 @@ class QuorumView(Value, frozen=True, kw_only=True):
     needed: int
     further_losses: int
     forced: bool = False
-    """True if quorum was forced, and a majority of the former voters is not back yet (FixQuorum)."""
+    """True if quorum was forced, and a majority of the previous voters is not back yet (FixQuorum)."""
     prevented: bool = False
-    """True if the answering node was started so that it never forms a cluster (PreventQuorum)."""
+    """True if the responding node was started so that it never forms a cluster (PreventQuorum)."""
     settled: bool = True
     """False while a change of votes is in progress."""
     waiting: str = ""
@@ -73,7 +73,7 @@ class QuorumView(Value, frozen=True, kw_only=True):
 
 
 class LossAnswer(Value, frozen=True, kw_only=True):
-    """Tells if the cluster would keep its quorum (`answer` 0) or lose it (1) without certain voters (QU-15)."""
+    """Whether the cluster would keep its quorum (`answer` 0) or lose it (1) without certain voters (QU-15)."""
 
     without: tuple[str, ...]
     answer: int

@@ -1,4 +1,4 @@
-"""Defines the answers of the API about resource types."""
+"""API requests and responses for resource types."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ class TypeCode(Value, frozen=True, kw_only=True):
     """The code with which a resource type is registered."""
 
     code: str
-    """The text of a Python file with one resource type. It runs as root on every node."""
+    """The source of a Python file with one resource type. It runs as root on every node."""
 
 
 class TypeList(Value, frozen=True, kw_only=True):
-    """The names of resource types that are installed on the node that answers."""
+    """The names of the resource types that are installed on the responding node."""
 
     types: tuple[str, ...]
     problems: tuple[Problem, ...] = ()
@@ -25,7 +25,7 @@ class TypeList(Value, frozen=True, kw_only=True):
 
 
 class TypePropertyView(Value, frozen=True, kw_only=True):
-    """One property of a resource type, for people."""
+    """The definition of one property of a resource type."""
 
     name: str
     words: str
@@ -36,13 +36,13 @@ class TypePropertyView(Value, frozen=True, kw_only=True):
     choices: tuple[str, ...] = ()
     unit: str = ""
     secret: bool = False
-    """True if the cluster stores the value encrypted, and shows it to nobody."""
+    """True if the cluster stores the value encrypted, and never shows it."""
     reference_alias: str = ""
     """The name of the property in WSFC, which is also accepted."""
 
 
 class TypeView(Value, frozen=True, kw_only=True):
-    """What is known about a resource type without running it."""
+    """The description and properties of a resource type, from its manifest."""
 
     name: str
     description: str

@@ -1,4 +1,4 @@
-"""Defines the inputs of the API about resources, and the answers about their checkpoints."""
+"""API requests for resources, and responses for their checkpoints and job runs."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ class MoveResourceRequest(Value, frozen=True, kw_only=True):
 
 
 class NewCheckpoint(Value, frozen=True, kw_only=True):
-    """The request to add a checkpoint: a file or folder that should travel with a resource from node to node."""
+    """The request to add a checkpoint: a file or directory that is replicated to the resource's next owner."""
 
     path: str
     secret: bool = False
@@ -93,7 +93,7 @@ class CheckpointView(Value, frozen=True, kw_only=True):
     path: str
     secret: bool
     saved_at: str = ""
-    """The time when the checkpoint was last saved, or an empty text if it was never saved."""
+    """The time when the checkpoint was last saved, or empty if it was never saved."""
     saved_by: str = ""
     size_bytes: int = 0
     problem: str = ""
@@ -118,13 +118,13 @@ class JobRunView(Value, frozen=True, kw_only=True):
     node: str
     began_at: str
     duration_s: float | None = None
-    """None while the run has no end."""
+    """None if the run has not finished."""
     state: RunState
     result: str = ""
 
 
 class JobRunList(Value, frozen=True, kw_only=True):
-    """The newest runs of a Scheduled Job, the newest first."""
+    """The recent runs of a Scheduled Job, newest first."""
 
     as_of: AsOf
     resource: str

@@ -1,4 +1,4 @@
-"""Defines what a node tells people who look for a fault: facts about its machine, and parts of its logs."""
+"""Troubleshooting data from a node: information about its machine, and excerpts of its logs."""
 
 from __future__ import annotations
 
@@ -10,17 +10,17 @@ class LogFile(Value, frozen=True, kw_only=True):
 
     name: str
     size_bytes: int
-    """Where the log ends. For the journal of systemd, this is a time in microseconds since 1970."""
+    """The end offset of the log. For the systemd journal, this is a Unix time in microseconds."""
 
 
 class MachineDescription(Value, frozen=True, kw_only=True):
-    """Facts about the machine of a node."""
+    """Diagnostic information about the machine of a node."""
 
     node: str
     time_s: float
-    """The wall time of the node when it answered, in seconds since 1970."""
+    """The node's Unix time when it responded."""
     facts: dict[str, str]
-    """Texts such as the list of disks, each under the name of a file."""
+    """Text such as the list of disks, by file name."""
     logs: tuple[LogFile, ...]
 
 
@@ -32,39 +32,39 @@ class LogRequest(Value, frozen=True, kw_only=True):
 
 
 class LogPart(Value, frozen=True, kw_only=True):
-    """A part of a log, which begins with a whole line. Secrets of the cluster are replaced by `***`."""
+    """A part of a log, which starts with a whole line. The cluster's secrets are masked as `***`."""
 
     start: int
-    """The byte or the time at which the part begins. The next older part ends there. 0 if there is no older part."""
+    """The byte offset or time at which the part starts. The next older part ends there. 0 if there is none."""
     text: bytes
     """The text, compressed by gzip."""
 
 
 class ResourceLogRequest(Value, frozen=True, kw_only=True):
-    """The request for the newest lines that one node has about a resource."""
+    """The request for the most recent log lines that one node has about a resource."""
 
     resource: str
     """The id of the resource."""
     limit: int
     after_us: int = 0
-    """Only lines after this time of the node, in microseconds since 1970."""
+    """Only lines after this time on the node's clock, as Unix time in microseconds."""
 
 
 class LogLine(Value, frozen=True, kw_only=True):
     """One line that a resource or its systemd unit has written."""
 
     at_us: int
-    """The time by the clock of the node, in microseconds since 1970."""
+    """The time on the node's clock, as Unix time in microseconds."""
     node: str = ""
     level: str = "info"
     text: str
 
 
 class ResourceLog(Value, frozen=True, kw_only=True):
-    """The newest lines of a resource, the oldest first. Secrets of the cluster are replaced by `***`."""
+    """The most recent log lines of a resource, oldest first. The cluster's secrets are masked as `***`."""
 
     lines: tuple[LogLine, ...] = ()
     silent: tuple[str, ...] = ()
-    """The nodes whose lines are missing, because they are down or have not answered."""
+    """The nodes whose lines are missing, because they are down or did not respond."""
     after: str = ""
-    """With this value of the parameter `after`, the next request gets only newer lines."""
+    """A cursor: with this value for the parameter `after`, the next request gets only newer lines."""

@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about tokens, with which machines join the cluster."""
+"""API requests and responses for the tokens with which machines join the cluster."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class TokenRequest(Value, frozen=True, kw_only=True):
 
 
 class NewToken(Value, frozen=True, kw_only=True):
-    """The answer to `token create`. The cluster shows the token only once and stores it nowhere."""
+    """The response to `token create`. The cluster shows the token only once and does not store it."""
 
     token: str
     expires_at: str
@@ -29,7 +29,7 @@ class NewToken(Value, frozen=True, kw_only=True):
 
 
 class TokenView(Value, frozen=True, kw_only=True):
-    """Shows the state of a token, but not the secret word itself. The secret word is stored nowhere."""
+    """The state of a token, without its secret, which is not stored anywhere."""
 
     id: str
     state: TokenState
@@ -52,6 +52,6 @@ class TokenView(Value, frozen=True, kw_only=True):
 
 
 class TokenList(Value, frozen=True, kw_only=True):
-    """Lists all tokens that the cluster still has on record, the newest first."""
+    """All tokens that the cluster still has on record, newest first."""
 
     tokens: tuple[TokenView, ...]

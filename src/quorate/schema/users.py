@@ -1,4 +1,4 @@
-"""Defines the inputs and answers of the API about people and their certificates."""
+"""API requests and responses for users, their certificates and their sessions."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.model.users import DEFAULT_DAYS, RoleName
 
 
 class UserCertificateRequest(Value, frozen=True, kw_only=True):
-    """The request for a certificate for a person. The private key stays with that person."""
+    """The request for a user's client certificate. The private key stays with the user."""
 
     name: str
     role: str
@@ -39,7 +39,7 @@ class IssuedCertificate(Value, frozen=True, kw_only=True):
 
 
 class UserView(Value, frozen=True, kw_only=True):
-    """Shows one access of a person: a certificate for the API, or a password for the console."""
+    """One credential of a user: a certificate for the API, or a password for the console."""
 
     name: str
     role: RoleName
@@ -51,46 +51,46 @@ class UserView(Value, frozen=True, kw_only=True):
 
 
 class UserList(Value, frozen=True, kw_only=True):
-    """Lists the certificates and passwords of all people, sorted by name."""
+    """The certificates and passwords of all users, sorted by name."""
 
     users: tuple[UserView, ...]
 
 
 class PasswordRequest(Value, frozen=True, kw_only=True):
-    """The request to give a person a password for the console."""
+    """The request to set a user's password for the console."""
 
     password: str
     role: str = ""
-    """`viewer`, `operator` or `administrator`. Empty: the person keeps the present role."""
+    """`viewer`, `operator` or `administrator`. If empty, the user keeps the current role."""
 
 
 class SignInRequest(Value, frozen=True, kw_only=True):
-    """The request of the console to sign a person in: with name and password, or with the code of a link."""
+    """The console's request to sign a user in: with name and password, or with the code of a link."""
 
     name: str = ""
     password: str = ""
     code: str = ""
     source: str = ""
-    """The address of the person's browser."""
+    """The address of the user's browser."""
     only_look: bool = False
-    """True to ask only whom the link signs in. The link works afterwards, too."""
+    """True to only query whom the link would sign in, without consuming it."""
 
 
 class SignInAnswer(Value, frozen=True, kw_only=True):
-    """The answer to a person who has signed in."""
+    """The response to a successful sign-in."""
 
     session: str
-    """The text that identifies the session. Only the browser keeps its secret part. Empty if nobody was signed in."""
+    """The session token. Only the browser keeps its secret part. Empty if nobody was signed in."""
     name: str
     role: RoleName
     ends_s: float
-    """When the session ends at the latest, in seconds since 1970."""
+    """The Unix time at which the session expires at the latest."""
     only_here: bool = False
-    """True if only the answering node knows the session, because the cluster has no majority."""
+    """True if only the responding node knows the session, because the cluster has no quorum."""
 
 
 class SignInLinkAnswer(Value, frozen=True, kw_only=True):
-    """A code that signs the caller in once, and the addresses of the web console."""
+    """A one-time code that signs the caller in, and the addresses of the web console."""
 
     code: str
     lasts_s: float
@@ -98,7 +98,7 @@ class SignInLinkAnswer(Value, frozen=True, kw_only=True):
 
 
 class SessionView(Value, frozen=True, kw_only=True):
-    """One session of a person who uses the console."""
+    """One console session of a user."""
 
     id: str
     name: str
@@ -109,6 +109,6 @@ class SessionView(Value, frozen=True, kw_only=True):
 
 
 class SessionList(Value, frozen=True, kw_only=True):
-    """Lists the sessions that have not ended, the newest first."""
+    """The valid sessions, newest first."""
 
     sessions: tuple[SessionView, ...] = ()

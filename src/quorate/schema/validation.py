@@ -1,4 +1,4 @@
-"""Defines what `quorate validate` measures on machines and between them, and its report."""
+"""The measurements that `quorate validate` takes on and between machines, and its report."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ class MachineAddress(Value, frozen=True, kw_only=True):
     mtu: int = 1500
     """The size of the largest packet, in bytes."""
     strict_source_check: bool = False
-    """True if the kernel drops packets that arrive on another interface than its answers would take."""
+    """True if strict reverse path filtering drops packets that arrive on another interface than the reply would use."""
     used_by: str = ""
-    """The hardware address of another machine that also uses this IP address."""
+    """The MAC address of another machine that also uses this IP address."""
 
 
 LockTrial = Literal["refused", "taken", "other_folder"]
-"""What happens if a machine tries to take a lock that another machine holds: the lock is refused, as it must be, or the
-machine gets it, too, or it sees another folder."""
+"""The result when a machine tries to take a lock that another machine holds: it is refused, as it must be, or it
+also gets the lock, or it sees a different directory."""
 
 ReservationTrial = Literal["held", "refused", "taken", "not_seen"]
 """What happens if a machine tries to reserve a disk. The first machine must hold the reservation, and all others must
@@ -46,7 +46,7 @@ machine."""
 
 
 class MachineFacts(Value, frozen=True, kw_only=True):
-    """What a machine knows about itself."""
+    """The software, addresses, clock and storage that a machine reports about itself."""
 
     host_name: str
     cluster: str = ""
@@ -54,7 +54,7 @@ class MachineFacts(Value, frozen=True, kw_only=True):
     quorate: str = ""
     release: int = 2
     lowest_release: int = 2
-    """The oldest release with which the software of the machine can work."""
+    """The oldest release that the machine's software is compatible with."""
     python: str = ""
     etcd: str = ""
     kernel: str = ""
@@ -64,25 +64,25 @@ class MachineFacts(Value, frozen=True, kw_only=True):
     """The installed programs that some resource types need."""
     addresses: tuple[MachineAddress, ...] = ()
     own_name_addresses: tuple[str, ...] = ()
-    """The addresses that the machine finds for its own host name."""
+    """The addresses to which the machine resolves its own host name."""
     clock_synchronised: bool = True
     wall_time_s: float = 0.0
-    """The time of day when the machine sent these facts, in seconds since 1970."""
+    """The Unix time at which the machine sent this report."""
     sync_ms: float = -1.0
-    """The mean time in ms until a small write is durable on the disk of the cluster database. -1: not measured."""
+    """The mean fsync latency of a small write on the cluster database's disk, in ms. -1: not measured."""
     problems: tuple[Problem, ...] = ()
     """The problems that the machine has found by itself, such as a missing etcd."""
     storage_problems: tuple[Problem, ...] = ()
-    """Why shared folders and disks cannot be a quorum storage, as this machine reaches them."""
+    """Why shared directories and disks cannot be a quorum storage, as seen from this machine."""
     storage: dict[str, str] = {}
-    """The shared folders and disks that the machine has checked. For a quorum disk: the key of the node that has
+    """The shared directories and disks that the machine has checked. For a quorum disk: the key of the node that has
     reserved it."""
     disks: dict[str, str] = {}
     """For each disk that should be the quorum storage: what uses it already. Empty: nothing that this machine sees."""
 
 
 class MeasuredPath(Value, frozen=True, kw_only=True):
-    """How packets get from one machine to another over one network."""
+    """The measured packet loss and latency from one machine to another over one network."""
 
     sender: str
     receiver: str
@@ -95,9 +95,9 @@ class MeasuredPath(Value, frozen=True, kw_only=True):
     """The size of the large packets, with their headers. 0: none were sent."""
     large_arrive: bool = True
     round_trip_us: int = -1
-    """The median time until an answer arrived, in µs. -1: no answer arrived."""
+    """The median round-trip time, in µs. -1: no reply arrived."""
     shortest_us: int = -1
-    """The shortest of these times. It shows the distance, also if a machine is busy. -1: not measured."""
+    """The shortest round-trip time. It reflects the distance even if a machine is busy. -1: not measured."""
     blocked_ports: tuple[str, ...] = ()
     """The ports of the receiver that packets of the sender do not reach, such as 7400/tcp."""
 
@@ -118,11 +118,11 @@ class ValidatedMachine(Value, frozen=True, kw_only=True):
 
     name: str
     status: int
-    """The sum of the numbers in the table of docs/howto/validate.md. 0: the machine did not answer."""
+    """The sum of the numbers in the table of docs/howto/validate.md. 0: the machine did not respond."""
     clock_ahead_s: float = 0.0
-    """By how many seconds the clock of the machine is ahead of the clock of the machine that has asked."""
+    """How many seconds the machine's clock is ahead of the clock of the machine that ran the validation."""
     facts: MachineFacts | None = None
-    """None if the machine did not answer."""
+    """None if the machine did not respond."""
 
 
 class ValidationReport(Value, frozen=True, kw_only=True):

@@ -1,9 +1,9 @@
-"""Make a backup of the cluster database (behaviours 02 §9.1).
+"""Create a backup of the cluster database (behaviours 02 §9.1).
 
-A backup contains every key of the cluster at one revision, including checkpoints. Only the passwords and sessions of
-the web console are left out, so that nobody who finds a backup can guess passwords with it. The backup is one
-linearizable read of the database. So the backup has every change that was answered with "done" before the backup was
-requested. A thread packs the archive, because a service whose event loop makes no progress would count as hung.
+A backup contains every key at one revision, including checkpoints. Only the web console's passwords and sessions are
+excluded, so that a leaked backup cannot be used to crack passwords. The backup is a single linearizable read, so it
+includes every change that was acknowledged before it was requested. The archive is packed in a thread, because a daemon
+whose event loop is blocked would count as hung.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from quorate.wire.backup_archive import entries_digest, entry_lines, write_archi
 
 READ_LIMIT_S: Final = 15.0
 LEFT_OUT: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
-"""The prefixes of the keys that no backup contains."""
+"""Key prefixes that are excluded from backups."""
 
 
 async def take_backup(
@@ -36,8 +36,8 @@ async def take_backup(
 ) -> BackupArchive:
     """Return the whole cluster database as an archive. Raises Refused or TemporarilyRefused.
 
-    Secrets are encrypted with `keys`, which belong to the pass phrase that `form` describes. Without `keys`, the values
-    of secrets are left out.
+    Secrets are encrypted with `keys`, which are derived from the passphrase that `form` describes. Without `keys`,
+    secret values are omitted.
     """
     cluster = cluster_record(context.view).record
     snapshot = await read_store(context, prefixes=("",), timeout_s=READ_LIMIT_S)
@@ -52,7 +52,7 @@ async def take_backup(
 
 
 def record_backup(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Record in the history who reads the whole database, because a backup contains more than any other answer."""
+    """Write an audit record of who takes a backup, because a backup reveals more than any other response."""
     cluster = cluster_record(view).record
     change = Change((), (), ChangeResult(id=cluster.id, name=cluster.name))
     return audited(change, change_context, "back up", "cluster")
@@ -68,7 +68,7 @@ def pack(
     form: PassPhraseForm | None = None,
     missing: tuple[str, ...] = (),
 ) -> BackupArchive:
-    """Return the archive with the data that was read from the database."""
+    """Build a backup archive, with its manifest, from a snapshot of the store."""
     entries = tuple(BackupEntry(key=item.key, value=item.value) for item in snapshot.items)
     lines = entry_lines(entries)
     manifest = BackupManifest(

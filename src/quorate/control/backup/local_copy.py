@@ -1,7 +1,7 @@
-"""Show a node's local copy of the cluster database without a running cluster (decision 0075).
+"""Show a node's on-disk snapshot of the cluster database, without a running cluster (decision 0075).
 
-The copy can be outdated. So the answer says when the copy was written, and Quorate decides nothing from the copy. The
-copy is a backup archive. If any part of it is damaged, the whole copy is refused.
+The snapshot may be stale, so the result says when it was written, and Quorate bases no decision on it. The file is a
+backup archive. If any part of it is corrupt, the whole snapshot is rejected.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from quorate.schema.objects import DesiredState
 
 
 class CopiedNode(Value, frozen=True, kw_only=True):
-    """Shows a node as the local copy of the database recorded it."""
+    """A node as recorded in the store snapshot."""
 
     name: str
     number: int
@@ -28,7 +28,7 @@ class CopiedNode(Value, frozen=True, kw_only=True):
 
 
 class CopiedGroup(Value, frozen=True, kw_only=True):
-    """Shows a group as the local copy of the database recorded it."""
+    """A group as recorded in the store snapshot."""
 
     name: str
     owner: str
@@ -38,29 +38,29 @@ class CopiedGroup(Value, frozen=True, kw_only=True):
 
 
 class LocalCopyView(Value, frozen=True, kw_only=True):
-    """Shows the contents of a node's local copy of the cluster database."""
+    """The contents of a node's snapshot of the cluster database."""
 
     cluster: str
     cluster_id: str
     written_by: str
     generation: int
     revision: int
-    """The revision of the database that the copy shows."""
+    """The store revision at which the snapshot was taken."""
     at: str
     age_s: float
-    """The age of the copy in seconds, according to this machine's clock."""
+    """The age of the snapshot in seconds, by this machine's clock."""
     coordinator: str
     epoch: int
     nodes: tuple[CopiedNode, ...]
     groups: tuple[CopiedGroup, ...]
     specifications: dict[str, Plain]
-    """Every specification under its database key. Of secrets, a specification contains only the names."""
+    """Every spec, by store key. Specs contain the names of secrets, but not their values."""
     unreadable: tuple[str, ...] = ()
-    """The database keys of records in the copy that cannot be read."""
+    """The store keys of records that cannot be decoded."""
 
 
 def view_copy(copy: Backup, age_s: float) -> LocalCopyView:
-    """Return the contents of a local copy of the database, for people."""
+    """Summarize a store snapshot for display."""
     manifest = copy.manifest
     view = ClusterView()
     items = [KeyValue(entry.key, entry.value, manifest.revision, manifest.revision) for entry in copy.entries]

@@ -1,8 +1,8 @@
 """Restore a backup into a running cluster (behaviours 02 §9.1, DB-09, DB-10).
 
-Everything is checked before anything is changed. Groups that must change are taken offline by the same command that an
-administrator would use. Then the restore writes the differences between cluster and backup in parts, until no
-differences are left (`control.backup.restore_plan`).
+Everything is validated before anything is changed. Groups that must change are stopped with the same command that an
+administrator would use. The restore then writes the differences between cluster and backup in batches, until none are
+left (`control.backup.restore_plan`).
 """
 
 from __future__ import annotations
@@ -65,11 +65,11 @@ async def restore(
 ) -> RestoreAnswer:
     """Restore the configuration of the cluster from a backup.
 
-    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. `keys` contains the key that belongs to the backup's
-    pass phrase. Without `keys`, the secrets in the backup are not read.
+    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. `keys` holds the key derived from the backup's
+    passphrase. Without `keys`, the secrets in the backup are not read.
     """
     cluster = cluster_record(context.view).record
-    # A thread reads the archive, because it can be large, and a service without progress would count as hung.
+    # Read the archive in a thread: it can be large, and a blocked daemon would count as hung.
     backup, wanted, problems = await in_thread(_read, request.archive, context.types)
     same = cluster.id == backup.manifest.cluster_id
     if backup.manifest.functional_level > cluster.functional_level:
@@ -102,7 +102,7 @@ async def restore(
         cluster=manifest.cluster_name, revision=manifest.revision, at=manifest.at, preview=request.preview
     )
     if request.preview:
-        # A preview does no harm, so it only says what the restore needs --yes or --force for.
+        # A preview changes nothing, so problems that need --yes or --force are only warnings.
         problems = [replace(one, severity=Severity.WARNING) if one.override else one for one in problems]
         return replace(answer, items=tuple(item for unit in found for item in unit.items), problems=tuple(problems))
     if has_errors(problems):
@@ -176,14 +176,14 @@ def _offline_warnings(groups: list[GroupSpec]) -> list[Problem]:
 
 
 def _was_stopped(view: ClusterView, group: str, former: GroupIntent) -> bool:
-    """Return True if the group should have been online before the restore, and should be offline now."""
+    """Return True if the group's desired state was online before the restore, and is offline now."""
     return group in view.groups and wants_online(former) and not wants_online(view.intent(group))
 
 
 async def _take_offline(
     context: Context, former: list[tuple[GroupSpec, GroupIntent]], author: str, reason: str
 ) -> None:
-    """Take these groups offline. If one of them does not stop, start all of them again, as their intents say."""
+    """Stop these groups. If one does not stop, give all of them their previous desired states back."""
     try:
         for group, _ in former:
             await _stop(context, group, new_change_context(context, author, reason))
@@ -204,7 +204,7 @@ async def _stop(context: Context, group: GroupSpec, change_context: ChangeContex
 
 
 async def _start_again(context: Context, group: GroupSpec, former: GroupIntent, change_context: ChangeContext) -> None:
-    """Give a group that was stopped its former desired states."""
+    """Restore the previous desired states of a group that the restore stopped."""
 
     def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
         if not _was_stopped(view, group.id, former):

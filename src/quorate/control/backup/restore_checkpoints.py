@@ -1,9 +1,9 @@
-"""Restore the saved files of checkpoints from a backup (behaviours 02 §9.2 K-5).
+"""Restore checkpoint files from a backup (behaviours 02 §9.2 K-5).
 
-The files are written before the specifications of the resources that use them. So if a restore is interrupted between
-the two steps, the next restore does both steps again. If a resource is already as in the backup, its files are not
-restored, because the present files are newer. Files of secret checkpoints are encrypted for their own cluster. Another
-cluster cannot decrypt these files, so they are not restored there.
+The files are written before the specs of the resources that use them, so if a restore is interrupted between the two
+steps, the next restore repeats both. If a resource already matches the backup, its files are not restored, because the
+current ones are newer. Files of secret checkpoints are encrypted for their own cluster, so they are not restored into
+another one.
 """
 
 from __future__ import annotations

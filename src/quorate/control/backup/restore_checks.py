@@ -1,8 +1,8 @@
-"""Check the objects of a backup with the same rules as the commands (decision 0141).
+"""Validate the objects of a backup with the same rules as the commands (decision 0141).
 
-The checks are necessary, because anybody who writes an archive can put any record into it. The backup must be
-consistent in itself: its names must be unique, and the resources in dependencies must exist. Resource types that are
-not built in contain foreign code. Such types are loaded only for a real restore, never to look at an archive.
+An archive is untrusted input: its author can put any record into it. The backup must be self-consistent: names must be
+unique, and dependencies must refer to existing resources. Resource types that are not built in contain third-party
+code, so they are loaded only for a real restore, never to inspect an archive.
 """
 
 from __future__ import annotations
@@ -50,18 +50,15 @@ from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
 
 MAX_OBJECTS: Final = 100_000
-"""The largest number of groups, resources, group sets, fence devices and alert receivers together in one backup."""
+"""The maximum total number of groups, resources, group sets, fence devices and alert receivers in a backup."""
 MAX_CHUNKS: Final = (MAX_CHECKPOINT_KIB << 10) // CHUNK_BYTES + 1
-"""The largest number of chunks in which the files of one checkpoint are saved.
-
-The limit allows for encrypted files, which are a little larger than the original files.
-"""
+"""The maximum number of chunks per checkpoint. It allows for the overhead of encryption."""
 
 _TYPE: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_.:@+\\-]{0,255}")
 
 
 def object_problems(backup: Backup, wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
-    """Return the problems that commands would find in the objects of a backup.
+    """Validate the objects of a backup as the commands would, and return the problems.
 
     Resource types that are not built in are not loaded for this check.
     """
@@ -94,7 +91,7 @@ def type_problems(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]
 def unloaded_types(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
     """Return a warning for each resource type that is not built in.
 
-    The resources of such a type are checked only during the real restore.
+    A preview does not load such types, so only the real restore validates their resources.
     """
     used = {spec.type for spec in wanted.resources.values() if not unit_of(spec.type)}
     others = sorted((used - set(types.names())) | wanted.types.keys())
@@ -162,7 +159,7 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
 
 
 def _cluster_of(backup: Backup) -> ClusterView:
-    """Return a replica of the cluster that the backup describes."""
+    """Return a `ClusterView` with the groups, resources and group sets of the backup."""
     view, revision = ClusterView(), backup.manifest.revision
     prefixes = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.SPEC_SET)
     specified = (entry for entry in backup.entries if entry.key.startswith(prefixes))
@@ -219,5 +216,5 @@ def _names(kind: str, names: Iterable[str]) -> Iterator[Problem]:
 
 
 def _placed(place: str, problems: Iterable[Problem]) -> list[Problem]:
-    """Return the same problems, with the kind and name of the object at the beginning of `where`."""
+    """Prefix each problem's `where` with the kind and name of the object."""
     return [replace(one, where=f"{place}.{one.where}" if one.where else place) for one in problems]

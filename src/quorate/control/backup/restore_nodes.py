@@ -1,4 +1,4 @@
-"""Say which settings of nodes a restore brings back, and warn of the settings that it never changes."""
+"""Determine which node settings a restore changes, and warn about those that it never changes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from quorate.model.quorum.configuration import QuorumSpec
 
 
 def restored_nodes(view: ClusterView, wanted: BackupContents) -> Iterator[tuple[NodeSpec, NodeSpec]]:
-    """Yield the present and the restored specification of each node that differs from the backup."""
+    """Yield the current and the restored spec of each node that differs from the backup."""
     for there in wanted.nodes:
         if (known := view.nodes.get(there.node)) is not None:
             restored = replace(known.record, **{name: getattr(there, name) for name in OF_NODES})

@@ -1,13 +1,12 @@
-"""Find what a restore must change, and make guarded transactions from these changes (behaviours 02 §9.1).
+"""Compute what a restore must change, and build guarded transactions for it (behaviours 02 §9.1).
 
-A restore compares the cluster with the backup in units. The most important unit is a group with its resources. If a
-group is as in the backup, the restore does not touch the group, and the group can stay online. If the group differs, it
-must be offline, and a guard on its intent makes sure that nothing starts meanwhile. One transaction contains as many
-units as fit. Before the next transaction, the restore compares again (`control.backup.restore`). So an administrator
-can finish an interrupted restore by requesting it again.
+A restore compares the cluster with the backup in units. The main unit is a group with its resources. A group that
+matches the backup is not touched and can stay online. A group that differs must be offline, and a guard on its intent
+ensures that nothing starts meanwhile. Each transaction contains as many units as fit. The comparison is repeated before
+each transaction (`control.backup.restore`), so an interrupted restore can be finished by running it again.
 
-A restore never writes the records about the coordinator, the epoch and the membership of nodes. The revision of the
-database goes on rising, and its generation stays the same (decision 0071).
+A restore never writes the coordinator, epoch or membership records. The store's revision keeps increasing, and its
+generation stays the same (decision 0071).
 """
 
 from __future__ import annotations
@@ -45,32 +44,29 @@ from quorate.model.secret import Secret
 from quorate.model.topology import NetworkSpec
 
 PART_WRITES: Final = 1000
-"""The largest number of writes in one transaction. The database accepts up to 2048 guards and 2048 writes."""
+"""The maximum number of writes in one transaction. The store accepts up to 2048 guards and 2048 writes."""
 PART_BYTES: Final = 1_000_000
 MAX_VALUE_LENGTH: Final = 300
-"""The largest number of characters of a value that a preview shows."""
+"""The maximum number of characters that a preview shows of a value."""
 
 
 class RestorePartResult(Value, frozen=True, kw_only=True):
-    """Lists the changes that one transaction of a restore has made.
-
-    The list is empty if cluster and backup do not differ any more.
-    """
+    """The changes made by one transaction of a restore. Empty if cluster and backup no longer differ."""
 
     items: tuple[RestoreItem, ...] = ()
 
 
 class RestoreUnit(MutableState):
-    """Contains the changes for one group, or for another object, that differs from the backup.
+    """The changes for one group or other object that differs from the backup.
 
-    All changes of a unit are written in one transaction.
+    A unit is always written in a single transaction.
     """
 
     items: list[RestoreItem] = []
     guards: list[Guard] = []
     writes: list[Write] = []
     names: dict[str, str] = {}
-    """The database keys of names that must belong to an object after the restore, each with the id of the object."""
+    """The name keys that must exist after the restore, each with the id of its object."""
     deleted: list[ResourceSpec] = []
     """The resources that this unit of the restore deletes."""
 
@@ -134,9 +130,9 @@ def removal_problems(view: ClusterView, found: list[RestoreUnit]) -> list[Proble
 
 
 def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[Problem]:
-    """Return the problems with the cluster's own settings and with its networks in the backup.
+    """Return the problems with the cluster settings and the networks in the backup.
 
-    There is a warning for each network that does not exist in this cluster, or that keeps its present role.
+    There is a warning for each network that does not exist in this cluster, or that keeps its current role.
     """
     problems: list[Problem] = []
     if wanted.cluster is not None:
@@ -154,7 +150,7 @@ def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[
 def restore_part(
     found: list[RestoreUnit], snapshot: Snapshot, change_context: ChangeContext, cluster: ClusterSpec, detail: str
 ) -> Change[RestorePartResult]:
-    """Return the change that writes as many units as fit into one transaction, with its audit record."""
+    """Build a transaction with as many units as fit, and its audit record."""
     taken = next_units(found)
     guards = [guard for unit in taken for guard in unit.guards]
     writes = [write for unit in taken for write in unit.writes]
@@ -348,7 +344,7 @@ def _named_objects(
 ) -> list[RestoreUnit]:
     """Return a unit for each fence device, alert receiver or check that differs from the backup.
 
-    If a fence agent is just being called, this call goes on.
+    A fence agent call that is in progress continues.
     """
     found = []
     for key in sorted({*wanted, *(prefix + name for name in present)}):
@@ -367,7 +363,7 @@ def _named_objects(
 
 
 def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
-    """Return one unit for all nodes and fault domains that differ, because they name each other."""
+    """Return one unit for all nodes and fault domains that differ, because they refer to each other."""
     unit = RestoreUnit()
     for present, restored in restored_nodes(view, wanted):
         key = f"{keys.SPEC_NODE}{present.node}"
@@ -416,9 +412,9 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
 
 
 def _wanted_cluster(present: ClusterSpec, there: ClusterSpec, *, same_cluster: bool) -> ClusterSpec:
-    """Return the record of the cluster with the properties from the backup.
+    """Return the cluster's record with the properties from the backup.
 
-    The name is restored only in the cluster from which the backup comes. Networks, numbers, functional level and the
+    The name is restored only in the cluster that the backup came from. Networks, numbers, the functional level and the
     record of a destruction are never restored.
     """
     values = {definition.name: getattr(there, definition.name) for definition in CLUSTER_PROPERTIES}
@@ -439,10 +435,10 @@ def _free_name(unit: RestoreUnit, key: str, kept_names: set[str]) -> None:
 
 
 def _fields(before: Value, after: Value) -> str:
-    """Return a text with the changed fields and their old and new values.
+    """Format the changed fields with their old and new values.
 
-    A backup can come from somebody else, and its programs will run in this cluster. So the administrator must see the
-    changed values.
+    A backup may come from someone else, and its programs will run in this cluster, so the administrator must see the
+    values.
     """
     values = dict[str, tuple[object, object]]()
     for name in before.__struct_fields__:

@@ -2,16 +2,17 @@
 
 A restore uses these parts:
 
-- specifications and intents of groups
-- specifications of resources, group sets, fence devices, alert receivers and registered resource types
+- specs and intents of groups
+- specs of resources, group sets, fence devices, alert receivers and registered resource types
 - properties of the cluster and of nodes, and fault domains
 - descriptions and metrics of networks, and descriptions of their interfaces
-- saved files of checkpoints
-- keys that the programs of a group have stored, and values that resource types have stored
+- checkpoint files
+- keys stored by the programs of a group, and values stored by resource types
 
-A restore never uses membership, coordinator, votes, assignments, facts, tokens and the history, because they describe
-the past. Nodes are identified by name, because a number is valid in one cluster only.
-`control.backup.restore_checks` checks the objects that a restore reads.
+A restore never uses membership, coordinator, votes, assignments, status records, tokens or the history, because they
+describe the past. Nodes are matched by name, because a node number is valid in one cluster only.
+
+`control.backup.restore_checks` validates the objects that a restore reads.
 """
 
 from __future__ import annotations
@@ -62,24 +63,24 @@ RESTORABLE: Final = (
     keys.GROUP_DATA,
     keys.STORED_VALUES,
 )
-"""The beginnings of the database keys that a restore reads."""
+"""The key prefixes that a restore reads."""
 OF_NODES: Final = tuple(one.name for one in NODE.settable if one.name != "weight")
-"""The properties of nodes that a restore brings back. The weight decides about votes."""
+"""The node properties that a restore sets. The weight is excluded, because it determines votes."""
 
 _ID: Final = re.compile(r"[A-Za-z0-9-]{1,64}")
 _NUMBER: Final = re.compile(r"[1-9][0-9]{0,8}")
 
 
 class BackupContents(MutableState):
-    """Contains the objects of a backup that the cluster should have after the restore.
+    """The objects of a backup that the cluster should have after the restore.
 
-    The numbers of nodes are those of the backup until `translate_node_numbers` replaces them.
+    Node numbers are those of the backup until `translate_node_numbers` replaces them.
     """
 
     nodes: list[NodeSpec] = []
     fault_domains: FaultDomainTree | None = None
     quorum: QuorumSpec | None = None
-    """A restore only compares it. The command line of 1.0.0 sends neither of these two records."""
+    """Only compared, never restored. The CLI of 1.0.0 sends neither this nor the fault domains."""
     cluster: ClusterSpec | None = None
     groups: dict[str, GroupSpec] = {}
     resources: dict[str, ResourceSpec] = {}
@@ -87,17 +88,17 @@ class BackupContents(MutableState):
     sets: dict[str, GroupSetSpec] = {}
     networks: list[NetworkSpec] = []
     fences: dict[str, FenceDevice] = {}
-    """The fence devices of the backup, by database key."""
+    """The fence devices, by store key."""
     receivers: dict[str, AlertReceiver] = {}
-    """The receivers of alerts, by database key."""
+    """The alert receivers, by store key."""
     checks: dict[str, CheckSpec] = {}
-    """The checks, by database key."""
+    """The checks, by store key."""
     types: dict[str, RegisteredType] = {}
     """The registered resource types, by name."""
     saved: dict[tuple[str, str], CheckpointState] = {}
     """The state of each saved checkpoint, by the ids of its resource and of the checkpoint."""
     chunks: dict[str, bytes] = {}
-    """The saved files of checkpoints in chunks, by database key."""
+    """The chunks of checkpoint files, by store key."""
 
     data: dict[str, GroupData] = {}
     """The keys that the programs of each group have stored, by the id of the group."""
@@ -105,7 +106,7 @@ class BackupContents(MutableState):
     """The values that the type of each resource has stored, by the id of the resource."""
 
     def as_view(self) -> ClusterView:
-        """Return a cluster with these groups and resources, which tells their names after the restore."""
+        """Return a `ClusterView` with these groups and resources, to look up their names after the restore."""
         specs = [(keys.SPEC_GROUP + own, encode(spec)) for own, spec in self.groups.items()]
         specs += [(keys.SPEC_RESOURCE + own, encode(spec)) for own, spec in self.resources.items()]
         return ClusterView().copy_with_writes(specs)
@@ -131,7 +132,7 @@ def restorable(entries: Iterable[BackupEntry]) -> tuple[BackupEntry, ...]:
 
 
 def read_contents(backup: Backup, problems: list[Problem]) -> BackupContents:
-    """Return the objects of a backup. Adds a problem for each damaged record."""
+    """Decode the objects of a backup. Append to `problems` for each corrupt record."""
     wanted = BackupContents()
     for entry in (one for one in backup.entries if one.key.startswith(RESTORABLE)):
         try:
@@ -177,7 +178,7 @@ def translate_node_numbers(
 
 
 def _nodes(wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str], problems: list[Problem]) -> None:
-    """Give the nodes and their interfaces the numbers of this cluster. If two become one, the `mapped` name wins."""
+    """Renumber nodes and their interfaces for this cluster. If two get one number, the `mapped` name wins."""
     kept = dict[int, NodeSpec]()
     for spec in sorted(wanted.nodes, key=lambda spec: spec.name.casefold() not in mapped):
         if spec.node in numbers and numbers[spec.node] not in kept:
@@ -280,10 +281,9 @@ def _require(is_valid: bool, key: str, what: str) -> None:
 
 
 def _own(key: str, prefix: str, own: str) -> str:
-    """Return the id of an object from its database key.
+    """Return the id of an object from its store key.
 
-    The record must contain the same id in a valid form, because ids become parts of other keys. If the ids differ or
-    the form is not valid, the function raises Damaged.
+    Raises Damaged if the record has a different or malformed id, because ids become parts of other keys.
     """
     if key != prefix + own or not _ID.fullmatch(own):
         raise Damaged(key, f"it contains the record of {own!r}")

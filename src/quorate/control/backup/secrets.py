@@ -1,6 +1,6 @@
-"""Encrypt the secrets in a backup with the key of a pass phrase, and restore them later (decision 0147).
+"""Encrypt the secrets in a backup with a passphrase-derived key, and restore them (decision 0147).
 
-Without a pass phrase, a backup contains only the names of secrets.
+Without a passphrase, a backup contains only the names of secrets.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def secrets_for_backup(
     made, missing = list[KeyValue](), list[str]()
     for item in items:
         if item.key == store_keys.CLUSTER_CERTIFICATE:
-            continue  # it contains a private key, and the cluster can make a new one
+            continue  # it contains a private key, and the cluster can issue a new one
         made.append(replace(item, value=_saved_value(item, own, saved, missing)))
     return tuple(made), tuple(missing)
 
@@ -56,7 +56,7 @@ def _saved_value(item: KeyValue, own: SecretKeys, saved: SecretKeys | None, miss
         if item.key.startswith(store_keys.SPEC_RESOURCE):
             return encode(_saved(decode(item.value, ResourceSpec, item.key), own, saved, missing))
     except Damaged:
-        pass  # a backup also contains damaged records, and the check before a restore reports them
+        pass  # corrupt records are backed up too; validation reports them before a restore
     return item.value
 
 
@@ -72,15 +72,15 @@ def _saved(holder: H, own: SecretKeys, saved: SecretKeys | None, missing: list[s
 def restore_secrets(
     view: ClusterView, wanted: BackupContents, own: SecretKeys, saved: SecretKeys | None, *, preview: bool
 ) -> list[Problem]:
-    """Encrypt the secrets of a backup for this cluster.
+    """Re-encrypt the secrets of a backup for this cluster.
 
-    If a secret in the backup cannot be read, the object keeps the present value of this secret. But if the backup
-    changes the agent or the parameters of a fence device, the device loses its present secrets. The changed fence
-    device could send these secrets to another place. The same is true for a receiver of alerts. The function returns a
-    warning for each secret that must be set again, and an error if the pass phrase is wrong.
+    If a secret in the backup cannot be decrypted, the object keeps its current value. But a fence device whose agent or
+    parameters the backup changes loses its current secrets, because it could send them somewhere else. The same applies
+    to alert receivers. Return a warning for each secret that must be set again, and an error if the passphrase is
+    wrong.
 
-    A preview does not compare values, because anybody can make a backup with a guess. It takes two secrets as equal if
-    the same change has set them.
+    A preview does not compare values, because anyone could test a guess with a crafted backup. It treats two secrets as
+    equal if the same change set them.
     """
     problems: list[Problem] = []
     after = wanted.as_view()

@@ -1,1 +1,1 @@
-"""Commands for the cluster as a whole, such as those for its properties, networks, quorum, fence devices and users."""
+"""Cluster-wide commands: properties, networks, quorum, fence devices, users and more."""

@@ -1,6 +1,6 @@
-"""Commands that create, change, delete, show and test the receivers of alerts (decision 0195).
+"""Commands that create, change, delete, show and test alert receivers (decision 0195).
 
-The values of secrets are never shown. `core.alerts` decides what a receiver gets.
+Secret values are never shown. `core.alerts` decides what a receiver is sent.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ from quorate.schema.alerts import (
 )
 
 TEST_LIMIT_S: Final = 15.0
-"""The longest time for a test message, in seconds. Clients wait a little longer for the answer."""
+"""The timeout for a test message, in seconds. Clients wait slightly longer for the response."""
 SETTINGS: Final = ("way", "target", "severity", "kinds", "server", "sender", "user", "alive_every_s", "managed_by")
 """The settings of a receiver, except for its secrets."""
 SECRETS: Final[dict[AlertWay, frozenset[str]]] = {
@@ -59,7 +59,7 @@ _SERVER: Final = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?")
 def create_receiver(
     view: ClusterView, request: NewAlertReceiver, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Create a receiver. It gets all alerts that begin from now on."""
+    """Create a receiver. It gets all alerts that are raised from now on."""
     settings = {field: getattr(request, field) for field in SETTINGS}
     receiver = AlertReceiver(name=request.name, since_s=change_context.at_s, **settings)
     problems = name_problems(request.name, "name") + receiver_problems(receiver, request.secrets)
@@ -75,7 +75,7 @@ def create_receiver(
 
 
 def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list[Problem]:
-    """Return what is wrong with the settings of a receiver. `secrets` has the names of its secrets."""
+    """Validate the settings of a receiver, and return the problems. `secrets` are the names of its secrets."""
     found = [
         error("alert_kind_unknown", where="kinds", kind=quoted(kind))
         for kind in receiver.kinds
@@ -126,7 +126,7 @@ def _monitor_problems(receiver: AlertReceiver) -> list[Problem]:
 
 
 def _names_host(url: str) -> bool:
-    """Return True if an address has a host, and no wrong port."""
+    """Return True if the URL has a host, and its port, if any, is valid."""
     try:
         parts = urlsplit(url)
         return bool(parts.hostname) and parts.port != 0
@@ -142,7 +142,7 @@ def change_receiver(
     given = {field: value for field in SETTINGS if (value := getattr(request, field)) is not None}
     changed = replace(receiver, **given)
     if receiver.alive_every_s and not changed.alive_every_s:
-        changed = replace(changed, since_s=change_context.at_s)  # or it would get all past alerts
+        changed = replace(changed, since_s=change_context.at_s)  # otherwise it would get all past alerts
     unused = [
         one for one in receiver.secrets if one not in SECRETS[changed.way] or (one == "url" and changed.target != "")
     ]
@@ -162,7 +162,7 @@ def change_receiver(
 
 
 def delete_receiver(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Delete a receiver. It gets no further messages, not even about the end of present alerts."""
+    """Delete a receiver. It gets no further messages, not even when active alerts are resolved."""
     receiver = find_receiver(view, name)
     key, known = _key(receiver.name), view.alert_receivers[receiver.name.casefold()]
     change = Change((guard(key, known),), (delete(key),), ChangeResult(id=receiver.name, name=receiver.name))
@@ -210,7 +210,7 @@ def _receiver(receiver: AlertReceiver) -> AlertReceiverView:
 
 
 def list_alerts(context: ReadContext) -> AlertList:
-    """Return the newest alerts, the newest first."""
+    """Return the recent alerts, newest first."""
     view = context.view
     alerts = sorted((known.record for known in view.alerts.values()), key=lambda one: -one.began_s)
     return AlertList(as_of=as_of(context), alerts=tuple(_alert(view, one, context.wall_time_s()) for one in alerts))
@@ -242,9 +242,9 @@ def _delivery(view: ClusterView, name: str, told: Delivery) -> AlertDelivery:
 
 
 async def check_receiver(context: Context, name: str, limit_s: float = TEST_LIMIT_S) -> AlertTest:
-    """Send a test message from this node. The receiver must answer within `limit_s` seconds.
+    """Send a test message from this node. The receiver must respond within `limit_s` seconds.
 
-    Raises Refused if there is no such receiver, or if its secrets cannot be read.
+    Raises Refused if there is no such receiver, or if its secrets cannot be decrypted.
     """
     view, receiver = context.view, find_receiver(context.view, name)
     cluster = view.cluster.record.name if view.cluster is not None else ""

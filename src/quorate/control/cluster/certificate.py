@@ -1,7 +1,7 @@
-"""Make, replace and show the certificate of the cluster's own address (decision 0174).
+"""Issue, replace and show the TLS certificate of the cluster address (decision 0174).
 
-All nodes show the same certificate at this address, so clients see no difference when the address moves. The cluster
-makes the certificate itself, unless an administrator gives one.
+All nodes present the same certificate at this address, so clients notice nothing when the address moves. The cluster
+issues the certificate itself, unless an administrator provides a custom one.
 """
 
 from __future__ import annotations
@@ -26,18 +26,18 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, GivenCertificate
 
 RENEW_S: Final = 60 * 86_400.0
-"""Seconds before its end at which a certificate is renewed, or at which the cluster warns."""
+"""Seconds before expiry at which a certificate is renewed, or at which the cluster warns."""
 
 
 def certificate_names(view: ClusterView) -> tuple[str, ...]:
-    """Return the addresses and DNS names for which the certificate must be valid. Empty: the cluster needs none."""
+    """Return the addresses and DNS names that the certificate must cover. Empty if none is needed."""
     return (*cluster_addresses(view), *cluster_dns_names(view))
 
 
 def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
-    """Return True if the cluster must make a new certificate for its own address.
+    """Return True if the cluster must issue a new certificate for the cluster address.
 
-    After an eviction, the evicted machine knows the private key, so the key is replaced together with the shared keys.
+    An evicted machine still knows the private key, so the key is rotated together with the shared keys.
     """
     wanted, known = certificate_names(view), view.cluster_certificate
     if not wanted or keys_settled(view) != "done":
@@ -54,7 +54,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
 def make_record(
     view: ClusterView, certificate: str, key: str, secret_keys: SecretKeys, set_by: str, *, from_site: bool
 ) -> ClusterCertificate:
-    """Return the record of a certificate, with its encrypted key. Raises CannotOpen and ValueError."""
+    """Build the record of a certificate, with its key encrypted. Raises CannotOpen or ValueError."""
     content = _without_issuers(certificate)
     return ClusterCertificate(
         certificate=certificate,
@@ -68,7 +68,7 @@ def make_record(
 
 
 def _without_issuers(certificate: str) -> Certificate:
-    """Return the first certificate of a PEM text. The others belong to those who have issued it."""
+    """Return the first certificate of a PEM chain. The others are its issuers."""
     own, *_ = certificates(certificate)
     return read_certificate(ssl.PEM_cert_to_DER_cert(own))
 
@@ -76,9 +76,9 @@ def _without_issuers(certificate: str) -> Certificate:
 def use_given_certificate(
     view: ClusterView, request: GivenCertificate, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Use a certificate of the site at the cluster's own address. Raises Refused.
+    """Use a custom certificate at the cluster address. Raises Refused.
 
-    The caller has checked that the key belongs to the certificate.
+    The caller has verified that the key matches the certificate.
     """
     cluster, known = cluster_record(view).record, view.cluster_certificate
     assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
@@ -99,7 +99,7 @@ def use_given_certificate(
 
 
 def use_own_certificate(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Let the cluster make the certificate of its own address again, instead of using that of the site."""
+    """Drop the custom certificate, so that the cluster issues its own again."""
     cluster, known = cluster_record(view).record, view.cluster_certificate
     done = ChangeResult(id=cluster.id, name=cluster.name)
     if known is None or not known.record.from_site:
@@ -109,7 +109,7 @@ def use_own_certificate(view: ClusterView, change_context: ChangeContext) -> Cha
 
 
 def show_certificate(context: ReadContext) -> ClusterCertificateView:
-    """Return the certificate that clients see at the cluster's own address, without its private key."""
+    """Return the certificate that clients see at the cluster address, without its private key."""
     view, known = context.view, context.view.cluster_certificate
     wanted = certificate_names(view)
     if known is None:
@@ -124,7 +124,7 @@ def show_certificate(context: ReadContext) -> ClusterCertificateView:
 
 
 def certificate_problems(view: ClusterView, now_s: float) -> list[Problem]:
-    """Return the problems with a certificate of the site. The cluster renews its own certificate itself."""
+    """Return the problems with a custom certificate. The cluster renews its own certificate automatically."""
     known = view.cluster_certificate
     return _site_problems(view, known.record, now_s) if known is not None and known.record.from_site else []
 

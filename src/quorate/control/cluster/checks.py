@@ -30,7 +30,7 @@ def settings_of(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any
 
 
 def create_check(view: ClusterView, request: NewCheck, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Create a check. Every node begins to run it, but it moves only groups that name it in `needs_checks`."""
+    """Create a check. Every node starts running it, but it only moves groups that list it in `needs_checks`."""
     spec = CheckSpec(name=request.name, **settings_of(request))
     problems = check_problems(spec)
     if spec.name.casefold() in view.checks:
@@ -45,7 +45,7 @@ def create_check(view: ClusterView, request: NewCheck, change_context: ChangeCon
 
 
 def check_problems(spec: CheckSpec) -> list[Problem]:
-    """Return what is wrong with the name and the settings of a check."""
+    """Validate the name and settings of a check, and return the problems."""
     found = name_problems(spec.name, "name")
     if " " in spec.name:
         found = [error("check_name_form", where="name", name=quoted(spec.name))]
@@ -75,7 +75,7 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
 def change_check(
     view: ClusterView, name: str, request: CheckChange, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Change the settings of a check. Every node then forgets its result, but keeps its groups."""
+    """Change the settings of a check. Every node then discards its result, but keeps its groups."""
     spec = find_check(view, name)
     changed = replace(spec, **settings_of(request))
     if problems := check_problems(changed):

@@ -1,6 +1,7 @@
-"""Give the cluster an address and a DNS name of its own (behaviours 01 §6 and §11, decision 0174).
+"""Give the cluster its own virtual IP and DNS name (behaviours 01 §6 and §11, decision 0174).
 
-The core group has both. It is an ordinary group, except that it starts first and no other group waits for it.
+Both are resources of the core group. It is an ordinary group, except that it starts first and no other group waits for
+it.
 """
 
 from __future__ import annotations
@@ -30,10 +31,10 @@ ADDRESS_NAME: Final = "cluster-address"
 
 
 def change_address(view: ClusterView, address: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Give the cluster its own address, or another one. Raises Refused.
+    """Set or change the cluster address. Raises Refused.
 
-    The change has no audit record; the caller adds it. An empty address is refused while the cluster has one: the core
-    group must be taken offline and deleted, like every group.
+    The caller adds the audit record. An empty address is refused while the cluster has one: the core group must be
+    stopped and deleted like any other group.
     """
     combined, present = CombinedChange(view), cluster_address(view)
     done = ChangeResult(id=CORE_GROUP, name=address)
@@ -68,9 +69,9 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
 
 
 def publish_name(view: ClusterView, former: str, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Let the DNS names of the core group follow the name of the cluster. Raises Refused.
+    """Update the DNS names of the core group after the cluster is renamed. Raises Refused.
 
-    A DNS name follows if its first part was the former name of the cluster. The change has no audit record.
+    Only names whose first label was the previous cluster name change. The transaction has no audit record.
     """
     combined, published = CombinedChange(view), list[str]()
     for spec in _name_resources(view):
@@ -89,7 +90,7 @@ def _name_resources(view: ClusterView) -> list[ResourceSpec]:
 
 
 def _publish_address(combined: CombinedChange, former: str, address: str, change_context: ChangeContext) -> None:
-    """Let the DNS names of the core group lead to the new address if they led to the former one."""
+    """Point the core group's DNS names at the new address, if they pointed at the previous one."""
     for spec in _name_resources(combined.view):
         if spec.properties.get("address") == former:
             wanted = ResourceChange(properties={"address": address})

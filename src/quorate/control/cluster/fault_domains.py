@@ -24,11 +24,11 @@ from quorate.model.records import guard
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 
 Places = Mapping[int, str]
-"""For each node: the name of the smallest fault domain that contains it. Empty if none does."""
+"""The name of the innermost fault domain of each node, or "" if it is in none."""
 
 
 def list_fault_domains(context: ReadContext) -> FaultDomainList:
-    """Return all fault domains with their nodes, in the order of a tree."""
+    """Return all fault domains with their nodes, in tree order."""
     view = context.view
     domains = fault_domains(view)
     nodes: dict[str, list[str]] = {}
@@ -53,7 +53,7 @@ def list_fault_domains(context: ReadContext) -> FaultDomainList:
 def create_fault_domain(
     view: ClusterView, request: NewFaultDomain, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Create a site, a rack or a chassis. Nodes get into it with `quorate node set`."""
+    """Create a site, a rack or a chassis. `quorate node set` assigns nodes to it."""
     domains = fault_domains(view)
     parent = domains.get(request.parent.casefold())
     kind = request.kind or (KINDS[min(KINDS.index(parent.kind) + 1, 2)] if parent is not None else "site")
@@ -71,7 +71,7 @@ def create_fault_domain(
 def change_fault_domain(
     view: ClusterView, name: str, request: FaultDomainChange, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Rename, move or describe a fault domain. All that it contains moves with it."""
+    """Rename, move or describe a fault domain. Its contents move with it."""
     domains = fault_domains(view)
     former = _require(domains, name)
     given = {field: value for field in request.__struct_fields__ if (value := getattr(request, field)) is not None}
@@ -106,7 +106,7 @@ def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeCont
 def import_fault_domains(
     view: ClusterView, request: FaultDomainList, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Replace all fault domains by those of an export. Nodes that the export does not name are then in none."""
+    """Replace all fault domains with those of an export. Nodes that it does not list end up in none."""
     problems: list[Problem] = []
     domains: dict[str, FaultDomain] = {}
     places = dict.fromkeys(view.nodes, "")
@@ -140,7 +140,7 @@ def import_fault_domains(
 
 
 def _losses(view: ClusterView, domains: Domains, places: Places) -> Iterator[Problem]:
-    """Yield a warning with the fault domains that an import deletes, and one with the nodes that are then in none."""
+    """Yield warnings about the fault domains that an import deletes, and the nodes that it leaves in none."""
     former = fault_domains(view)
     if deleted := [f"{former[key].kind} {former[key].name}" for key in sorted(former.keys() - domains.keys())]:
         yield warning("fault_domains_deleted", where="domains", names=", ".join(deleted))
@@ -151,7 +151,7 @@ def _losses(view: ClusterView, domains: Domains, places: Places) -> Iterator[Pro
 def restore_fault_domains(
     view: ClusterView, wanted: FaultDomainTree, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Give the record of fault domains an earlier content. Nodes stay in their smallest fault domains."""
+    """Revert the fault domain record to an earlier version. Nodes stay in their innermost fault domains."""
     domains = {**fault_domains(view), **wanted.domains}
     return _write(view, domains, wanted.domains, _places(view), change_context, "set", "fault domains")
 
@@ -161,7 +161,7 @@ def _places(view: ClusterView) -> dict[int, str]:
 
 
 def _kept(view: ClusterView, domains: Domains, changed: str = "") -> Domains:
-    """Return the fault domains that remain without nodes: those of the record, and `changed` with its parents."""
+    """Return the fault domains that persist even without nodes: the stored ones, and `changed` with its parents."""
     stay = created_domains(view).domains.keys() | {one.name.casefold() for one in containing(domains, changed)}
     return {key: one for key, one in domains.items() if key in stay}
 
@@ -175,7 +175,7 @@ def _write(
     verb: str,
     name: str,
 ) -> Change[ChangeResult]:
-    """Return the change that writes the record of fault domains, and the places of nodes that are different now."""
+    """Build the transaction that writes the fault domain record, and each node whose fault domains changed."""
     done = ChangeResult(id=name, name=name)
     tree = FaultDomainTree(domains=dict(sorted(kept.items())))
     writes = [put(keys.SPEC_FAULT_DOMAINS, tree)] if tree != created_domains(view) else []
@@ -194,7 +194,7 @@ def _write(
 
 
 def placed_in(node: NodeSpec, path: Iterable[FaultDomain]) -> NodeSpec:
-    """Return the specification of a node that is in these fault domains. The largest one comes first."""
+    """Return the node's spec with its fault domains set to `path`, outermost first."""
     path = tuple(path)
     site = next((one.name for one in path if one.kind == "site"), "")
     return replace(node, site=site, fault_domain=tuple(one.name for one in path if one.kind != "site"))

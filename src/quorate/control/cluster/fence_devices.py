@@ -57,7 +57,7 @@ _PARAMETER: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,60}")
 def create_device(
     view: ClusterView, request: NewFenceDevice, installed: bool, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Create a fence device. `installed` is True if the node that answers the request has the fence agent."""
+    """Create a fence device. `installed` is True if the node that handles the request has the fence agent."""
     problems = device_problems(request)
     if view.find(view.fence_devices, request.name) is not None:
         problems.append(name_taken("fence_device", request.name, "name"))
@@ -88,7 +88,7 @@ def create_device(
 
 
 def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
-    """Return what is wrong with the settings of a fence device, whatever nodes the cluster has."""
+    """Validate the settings of a fence device that do not depend on the cluster's nodes."""
     problems = name_problems(request.name, "name")
     if not is_agent(request.agent):
         problems.append(error("fence_agent_form", where="agent", agent=quoted(request.agent)))
@@ -152,7 +152,7 @@ def _plugs_by_number(view: ClusterView, plugs: Mapping[str, str], problems: list
 
 
 def delete_device(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Delete a fence device. A call of its fence agent that has begun goes on."""
+    """Delete a fence device. A call of its fence agent that is in progress continues."""
     device = find_device(view, name)
     key = _key(device.name)
     known = view.fence_devices[device.name.casefold()]
@@ -251,9 +251,9 @@ def _device(view: ClusterView, device: FenceDevice) -> FenceDeviceView:
 
 
 async def check_device(context: Context, name: str) -> FenceTest:
-    """Test a fence device without switching anything: ask for the state of the device and of every plug.
+    """Test a fence device without powering anything off: query the status of the device and of every plug.
 
-    Raises Refused if the device is unknown, or if its secrets cannot be read.
+    Raises Refused if the device is unknown, or if its secrets cannot be decrypted.
     """
     view = context.view
     device = find_device(view, name)
@@ -270,14 +270,14 @@ async def check_device(context: Context, name: str) -> FenceTest:
         answer = await context.agents.call(device.agent, agent_inputs(device, secrets, number, node, "status"), limit_s)
         checks.append(_plug_check(view, number, answer))
     if len(device.plugs) > 1 and all(check.found == "on" for check in checks[1:]):
-        # An agent for one machine, such as fence_ipmilan, ignores the plug. It would switch off the wrong node.
+        # An agent for a single machine, such as fence_ipmilan, ignores the plug and would fence the wrong node.
         inputs = agent_inputs(replace(device, plugs={"0": NO_PLUG}), secrets, 0, NO_PLUG, "status")
         if (await context.agents.call(device.agent, inputs, limit_s)).status == 0:
             found = (
                 "the agent ignores the plug, and would switch off the wrong machine; create one device for each node"
             )
             checks.append(FenceCheck(action="status", succeeded=False, found=found))
-    # Some agents for a single plug answer "monitor" with 2 if the plug is off. So only the checks of the plugs count.
+    # Some single-plug agents exit with 2 from "monitor" if the plug is off, so only the plug checks count.
     plugs_good = all(check.succeeded for check in checks[1:])
     return FenceTest(
         device=device.name,
@@ -288,7 +288,7 @@ async def check_device(context: Context, name: str) -> FenceTest:
 
 
 def _plug_check(view: ClusterView, node: int, answer: AgentAnswer) -> FenceCheck:
-    """Judge the state of a plug. A device that calls a running node off would confirm a fencing without effect."""
+    """Evaluate a plug's status. A device that reports a running node as off would confirm a failed fencing."""
     name, member = node_name(view, node), view.authority.up().get(node)
     if answer.status != 2:
         return FenceCheck(action="status", node=name, succeeded=answer.status == 0, found=_answer_words(answer, "on"))

@@ -1,7 +1,7 @@
-"""Check the heartbeat settings of a cluster (behaviours 02 §4.1, design §4).
+"""Validate the heartbeat settings of a cluster (behaviours 02 §4.1, design §4).
 
-Heartbeat interval and threshold come from the profile unless they are set. The resulting timings between any two nodes
-must follow the rules of design §4. If the timings break these rules, the change of the settings is refused.
+The heartbeat interval and threshold default to those of the profile. A change is refused unless the resulting timings
+between any two nodes follow the rules of design §4.
 """
 
 from __future__ import annotations
@@ -18,18 +18,17 @@ from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning
 
 MIN_THRESHOLD: Final = 3
-"""The smallest number of missing heartbeats after which a node may count as silent.
+"""The minimum number of missed heartbeats after which a node may count as unreachable.
 
-WSFC has the same limit (behaviours 02 §4.1). Two heartbeats can be lost by chance.
-"""
+WSFC has the same limit (behaviours 02 §4.1). Two heartbeats can be lost by chance."""
 MIN_DELAY_MS: Final = 20
 
 
 def timing_problems(cluster: ClusterSpec) -> list[Problem]:
-    """Return why the timings that follow from these settings are not allowed (design §4).
+    """Validate the timings that result from these settings, and return the problems (design §4).
 
-    The settings for other subnets and sites are checked even if no nodes are that far apart yet. Without this check,
-    the settings could become wrong when a node joins or gets a site.
+    The cross-subnet and cross-site settings are checked even if no nodes are that far apart yet. Otherwise they could
+    become invalid when a node joins or is assigned to a site.
     """
     cluster = replace(cluster, settled_profile="")
     profile = PROFILES[cluster.profile]
@@ -49,9 +48,9 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
 
 
 def with_settled_profile(former: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
-    """Return the changed record, which names the former profile until the database has followed a new one.
+    """Return the changed record, with `settled_profile` naming the previous profile until etcd uses the new one.
 
-    A cluster that an older release has created has no `settled_profile` yet.
+    A cluster created by an older release has no `settled_profile` yet.
     """
     if changed.profile == former.profile or former.settled_profile:
         return changed
@@ -59,7 +58,7 @@ def with_settled_profile(former: ClusterSpec, changed: ClusterSpec) -> ClusterSp
 
 
 def takeover_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Problem, ...]:
-    """Return a warning with the former and the new takeover bound, if a change of the lease or profile alters it."""
+    """Return a warning with the old and new takeover bound, if a change of the lease or profile alters it."""
     former = view.cluster_spec
     if (former.profile, former.lease_ms) == (changed.profile, changed.lease_ms):
         return ()

@@ -1,7 +1,7 @@
 """Commands for networks and network interfaces: properties, roles, names (behaviours 01 §5, behaviours 05 §6 and §7).
 
 The commands write records, which every node reads and applies. A command is refused if the nodes would lose their last
-working network, or if clients would lose a network with a service address.
+working network, or if clients would lose a network with a virtual IP.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def change_network(
 def rename_network(
     view: ClusterView, name: str, request: NewName, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Give a network another name, also in the records of nodes and of the cluster that contain the name."""
+    """Rename a network, including in the node and cluster records that refer to it."""
     problems: list[Problem] = []
     spec = find_network(view, name, problems)
     problems += name_problems(request.name, "name")
@@ -77,7 +77,7 @@ def rename_network(
 def change_interface(
     view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Change the description of a network interface. Nodes find out all its other properties themselves."""
+    """Change the description of a network interface. Nodes detect all its other properties themselves."""
     problems: list[Problem] = []
     found = find_interface(view, name, problems)
     values, more = read_common(INTERFACE, request.properties, "properties")
@@ -159,8 +159,8 @@ def _guard(view: ClusterView, spec: NetworkSpec) -> Guard:
 
 
 def _all_guards(view: ClusterView) -> tuple[Guard, ...]:
-    """Return the guards which require that no network has changed.
+    """Return guards that require every network to be unchanged.
 
-    Without these guards, two commands at the same time could together remove the last network that the nodes have.
+    Without them, two concurrent commands could together remove the nodes' last network.
     """
     return tuple(_guard(view, known.record) for known in view.networks.values())

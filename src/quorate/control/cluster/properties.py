@@ -25,14 +25,14 @@ from quorate.schema.changes import NewName, PropertyChange
 
 
 def cluster_record(view: ClusterView) -> Known[ClusterSpec]:
-    """Return the record of the cluster. Raises Refused if this node has not read the database yet."""
+    """Return the cluster's record. Raises Refused if this node has not read the store yet."""
     if view.cluster is not None:
         return view.cluster
     raise Refused([error("cluster_not_formed")])
 
 
 def change_cluster(view: ClusterView, request: PropertyChange, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Set properties of the cluster, after checking that the new values fit together."""
+    """Set cluster properties, after validating that the new values are consistent."""
     known = cluster_record(view)
     values, problems = read_common(CLUSTER, request.properties, "properties")
     if has_errors(problems):
@@ -59,9 +59,9 @@ def change_cluster(view: ClusterView, request: PropertyChange, change_context: C
 
 
 def resume_failover(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Resume failover after somebody has found out why the cluster declared so many nodes down.
+    """Resume failover after an operator has found out why the cluster declared so many nodes down.
 
-    After this command, the earlier failures of nodes do not count against the limit any more.
+    Earlier node failures then no longer count against the expulsion limit.
     """
     known = cluster_record(view)
     done = ChangeResult(id=known.record.id, name=known.record.name)
@@ -75,9 +75,9 @@ def resume_failover(view: ClusterView, change_context: ChangeContext) -> Change[
 
 
 def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Give the cluster another name.
+    """Rename the cluster.
 
-    The DNS names of the core group follow the new name within a few seconds.
+    The DNS names of the core group are updated within a few seconds.
     """
     known = cluster_record(view)
     problems = name_problems(request.name, "name")
@@ -103,7 +103,7 @@ def write_cluster(
     detail: str = "",
     warnings: tuple[Problem, ...] = (),
 ) -> Change[ChangeResult]:
-    """Return the change that writes the cluster's record, unless another command has changed it meanwhile."""
+    """Build the transaction that writes the cluster's record, guarded against concurrent changes."""
     change = Change(
         guards=(guard(keys.SPEC_CLUSTER, known),),
         writes=(put(keys.SPEC_CLUSTER, changed),),

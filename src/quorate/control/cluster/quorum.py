@@ -1,7 +1,6 @@
 """Set the quorum model and its storage (behaviours 02 §8).
 
-The command only writes the wanted settings. The coordinator reads these settings and changes the votes
-(`core.quorum.votes`).
+The command only writes the desired settings. The coordinator then adjusts the votes (`core.quorum.votes`).
 """
 
 from __future__ import annotations
@@ -31,9 +30,9 @@ MODELS: Final[tuple[QuorumModel, ...]] = get_args(QuorumModel)
 def set_quorum(
     view: ClusterView, request: QuorumRequest, storage_problems: tuple[Problem, ...], change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Write the wanted quorum settings. Raises Refused with everything that prevents the change.
+    """Write the desired quorum settings. Raises Refused with everything that prevents the change.
 
-    `storage_problems` are the problems that the answering node found with the requested quorum storage.
+    `storage_problems` are the problems that the node handling the request found with the requested quorum storage.
     """
     former = view.quorum_spec
     problems = [*storage_problems]
@@ -75,10 +74,7 @@ def set_quorum(
 
 
 def requested_storage(request: QuorumRequest) -> tuple[StorageKind, str]:
-    """Return the kind and the path of the requested quorum storage.
-
-    Return two empty texts if the request names no storage.
-    """
+    """Return the kind and path of the requested quorum storage, or two empty strings if there is none."""
     kind, path = next(iter(_named_storages(request).items()), ("", ""))
     return kind, posixpath.normpath(path) if path.startswith("/") else path
 

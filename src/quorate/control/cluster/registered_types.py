@@ -56,7 +56,7 @@ def register_type(
 
 
 def registration_problems(record: RegisteredType, types: TypeCatalogue, count: int) -> list[Problem]:
-    """Return the problems with the name and the size of a type, if `count` types are to be registered in all."""
+    """Validate the name and size of a type. `count` is the resulting total number of registered types."""
     name, size, problems = record.name, len(record.code.encode()), list[Problem]()
     if not TYPE_NAME.fullmatch(name):
         problems.append(error("type_name_form", where="name", name=quoted(name)))
@@ -75,7 +75,7 @@ def _is_built_in(types: TypeCatalogue, name: str) -> bool:
 
 
 def _registered_name(view: ClusterView, name: str) -> str | None:
-    """Return the name under which this type is registered, or None. Upper and lower case do not matter."""
+    """Return the name under which this type is registered (case-insensitive), or None."""
     return next((known for known in view.registered_types if known.casefold() == name.casefold()), None)
 
 
@@ -86,7 +86,7 @@ def _misfits(view: ClusterView, spec: ResourceSpec, manifest: Manifest) -> Itera
         for problem in specification_problems(spec, manifest.with_secrets(spec.secrets))
         if problem.severity is Severity.ERROR
     ]
-    # Failovers go by what the resource has stored, for example by the proof that its former node is off.
+    # Failover relies on fields stored in the spec, such as the required proof that the previous owner is off.
     needed = with_type_requirements(spec, manifest)
     if fields := [name for name in spec.__struct_fields__ if getattr(spec, name) != getattr(needed, name)]:
         reasons.append(f"it changes {', '.join(fields)}")

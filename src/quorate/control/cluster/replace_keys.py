@@ -1,6 +1,6 @@
-"""Replace the shared keys, which all nodes have, and warn while a replacement is in progress (decision 0151).
+"""Rotate the keys that all nodes share, and warn while a rotation is in progress (decision 0151).
 
-When a node is evicted, the cluster replaces the shared keys automatically. `node.keys.key_replacement` does the work on
+The cluster rotates the shared keys automatically when a node is evicted. `node.keys.key_replacement` does the work on
 each node.
 """
 
@@ -29,7 +29,7 @@ def find_evicted_node(view: ClusterView, key: str) -> EvictedNode:
 
 
 def replace_keys(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Begin to replace the shared keys. An earlier replacement that is still in progress ends with the new one."""
+    """Start a rotation of the shared keys. It supersedes a rotation that is still in progress."""
     cluster, known = cluster_record(view).record, view.key_change
     begun = next_replacement(known.record if known is not None else None)
     change = Change(
@@ -41,7 +41,7 @@ def replace_keys(view: ClusterView, change_context: ChangeContext) -> Change[Cha
 
 
 def _interruption_by_new_keys(view: ClusterView) -> list[Problem]:
-    """Return a warning if a node is alone without the longer lease, which version 1.0 does not take."""
+    """Return a warning if the only node that is up lacks the longer single-node lease, as in version 1.0."""
     up = list(view.authority.up())
     runs = any(known.record.owner in up for known in view.assignments.values())
     if len(up) != 1 or not runs or view.authority.members[up[0]].record.lease_ms >= 1000 * ALONE_LEASE_S:
@@ -50,7 +50,7 @@ def _interruption_by_new_keys(view: ClusterView) -> list[Problem]:
 
 
 def keys_replaced(view: ClusterView, done: ChangeResult) -> Condition:
-    """Return the condition that is done when every node that is up refuses the old shared keys."""
+    """Return a condition that is met when every node that is up rejects the old shared keys."""
     del done
     begun = view.key_change.record.number if view.key_change is not None else 0
 
@@ -68,12 +68,12 @@ def newest_key_number(view: ClusterView) -> int:
 
 
 def keys_settled(view: ClusterView) -> Outcome:
-    """Return `done` if no replacement of the shared keys is in progress, otherwise `pending`."""
+    """Return `done` if no rotation of the shared keys is in progress, otherwise `pending`."""
     return "done" if view.key_change is None or view.key_change.record.step == "done" else "pending"
 
 
 def key_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning if a replacement of the shared keys is in progress."""
+    """Return a warning if a rotation of the shared keys is in progress."""
     known = view.key_change
     if known is None or keys_settled(view) == "done":
         return []

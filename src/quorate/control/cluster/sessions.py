@@ -1,9 +1,9 @@
-"""Set passwords, and begin and end the sessions of people who use the console.
+"""Set console passwords, and create and end console sessions.
 
-Every node has all sessions in its replica, so a person stays signed in if the cluster's address moves to another node.
+Every node caches all sessions, so users stay signed in when the cluster address moves to another node.
 
-Each session and link names its credential: the password, certificate or node that gave access. It counts only as long
-as the credential does. So no transaction has to delete all sessions of a person (decision 0224).
+Each session and sign-in link refers to its credential (the password, certificate or node that granted access), and is
+valid only while that credential is. So no transaction has to delete all sessions of a user (decision 0224).
 """
 
 from __future__ import annotations
@@ -29,17 +29,17 @@ from quorate.model.users import RoleName
 from quorate.schema.users import SessionList, SessionView
 
 SHOWN_CHARACTERS: Final = 12
-"""The beginning of a session's hash, which people use as its id."""
+"""The length of the hash prefix that is shown as a session's id."""
 EXTEND_S: Final = 300.0
-"""A session is extended at most this often, because each extension is a write."""
+"""The minimum interval between extensions of a session, because each one is a write."""
 MAX_SESSIONS: Final = 20
-"""The largest number of sessions of one person. A further session ends the oldest one."""
+"""The maximum number of sessions per user. One more ends the oldest."""
 MAX_DELETIONS: Final = 100
-"""The largest number of sessions, and also of links, that one transaction deletes. Later ones delete the rest."""
+"""The maximum number of sessions, and of links, that one transaction deletes. Later ones delete the rest."""
 
 
 def hash_of(secret: str) -> str:
-    """Return the hash under which the database knows a session or a link. The secret is random, so it needs no salt."""
+    """Return the hash under which a session or link is stored. The secret is random, so it needs no salt."""
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
@@ -50,9 +50,10 @@ def _counts(record: SignedIn | SignInLink, valid: Container[str], now_s: float) 
 def set_password(
     view: ClusterView, name: str, role: str, hashed: str, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Give a person a password and a role for the console. All sessions of the person end.
+    """Set a user's console password and role, and end all of the user's sessions.
 
-    Without a role, the person keeps that of the present password, or that of the certificates if all have the same.
+    If `role` is empty, the user keeps the role of the current password, or else that of the certificates if they all
+    agree.
     """
     problems, present = name_problems(name, "name"), view.passwords.get(name.casefold())
     if not role:
@@ -75,7 +76,7 @@ def set_password(
 
 
 def _higher_role_warnings(view: ClusterView, password: Password, now_s: float) -> tuple[Problem, ...]:
-    """Return a warning if a certificate gives the person a higher role than the password."""
+    """Return a warning if a certificate gives the user a higher role than the password."""
     highest = max((password.role, *_certificate_roles(view, password.name, now_s)), key=lambda role: Role[role.upper()])
     if highest == password.role:
         return ()
@@ -88,15 +89,15 @@ def _certificate_roles(view: ClusterView, name: str, now_s: float) -> set[RoleNa
 
 
 def _role_of_certificates(view: ClusterView, name: str, now_s: float) -> str:
-    """Return the role of a person's valid certificates. Return an empty text if there is not exactly one such role."""
+    """Return the role of a user's valid certificates, or "" unless there is exactly one."""
     roles = _certificate_roles(view, name, now_s)
     return roles.pop() if len(roles) == 1 else ""
 
 
 def begin_session(view: ClusterView, session: str, record: SignedIn) -> Change[SignedIn]:
-    """Sign a person in. `session` is the hash of the session's text.
+    """Sign a user in. `session` is the hash of the session token.
 
-    Raises Refused if the credential gives no access any more. The change also deletes some sessions that have ended.
+    Raises Refused if the credential is no longer valid. The transaction also deletes some expired sessions.
     """
     valid = valid_credentials(view, record.began_s)
     if record.credential not in valid:
@@ -107,7 +108,7 @@ def begin_session(view: ClusterView, session: str, record: SignedIn) -> Change[S
 
 
 def unneeded_sessions(present: Mapping[str, SignedIn], new: SignedIn, valid: Container[str]) -> list[str]:
-    """Return the sessions to delete when `new` begins: first the person's oldest ones, then those that have ended."""
+    """Return the sessions to delete when `new` starts: the user's oldest beyond the limit, then the invalid ones."""
     ended = {own for own, record in present.items() if not _counts(record, valid, new.began_s)}
     same = [own for own, record in present.items() if own not in ended and _is_of(record, new.name)]
     same.sort(key=lambda own: -present[own].began_s)
@@ -115,13 +116,13 @@ def unneeded_sessions(present: Mapping[str, SignedIn], new: SignedIn, valid: Con
 
 
 def new_session(name: str, role: RoleName, credential: str, source: str, now_s: float) -> SignedIn:
-    """Return the record of a session that begins now."""
+    """Return the record of a session that starts now."""
     lasts_s = IDLE_S if role == "administrator" else SESSION_S
     return SignedIn(name=name, role=role, began_s=now_s, until_s=now_s + lasts_s, source=source, credential=credential)
 
 
 def extended(session: SignedIn, now_s: float) -> SignedIn | None:
-    """Return the session of an administrator as it is after a use, or None if it need not be extended."""
+    """Return an administrator's session with its idle timeout renewed, or None if no extension is due."""
     until_s = min(now_s + IDLE_S, session.began_s + SESSION_S)
     if session.role != "administrator" or until_s < session.until_s + EXTEND_S:
         return None
@@ -131,9 +132,9 @@ def extended(session: SignedIn, now_s: float) -> SignedIn | None:
 def make_link(
     view: ClusterView, caller: Caller, own_node: int, code: str, change_context: ChangeContext
 ) -> Change[SignInLink]:
-    """Make a link with which the caller can sign in once. `code` is the hash of the code in the link.
+    """Create a one-time sign-in link for the caller. `code` is the hash of the code in the link.
 
-    Former links of the caller, and links that have expired, are deleted.
+    The caller's previous links, and all expired links, are deleted.
     """
     role = next(one for one in get_args(RoleName) if one == caller.role.name.lower())
     now_s, credential = change_context.at_s, caller.credential or node_credential(own_node)
@@ -146,7 +147,7 @@ def make_link(
 
 
 def valid_link(view: ClusterView, code: str, now_s: float) -> Known[SignInLink]:
-    """Return a link that still works. `code` is the hash of its code. Raises Refused if there is none."""
+    """Return the valid sign-in link whose code has the hash `code`. Raises Refused if there is none."""
     known = view.sign_in_links.get(code)
     if known is None or not _counts(known.record, valid_credentials(view, now_s), now_s):
         raise Refused([error("link_used_up", where="code")])
@@ -156,7 +157,7 @@ def valid_link(view: ClusterView, code: str, now_s: float) -> Known[SignInLink]:
 def redeem_link(
     view: ClusterView, code: str, session: str, source: str, change_context: ChangeContext
 ) -> Change[SignedIn]:
-    """Sign the owner of a link in. The link then works no more. Raises Refused."""
+    """Sign in the owner of a link, and delete the link. Raises Refused."""
     known = valid_link(view, code, change_context.at_s)
     link, key = known.record, keys.SIGN_IN_LINK + code
     begun = begin_session(
@@ -166,14 +167,14 @@ def redeem_link(
 
 
 def caller_of_session(view: ClusterView, known: SignedIn | None, now_s: float) -> Caller | None:
-    """Return the person of a session, or None if there is no such session any more."""
+    """Return the user of a session, or None if the session is missing or no longer valid."""
     if known is None or not _counts(known, valid_credentials(view, now_s), now_s):
         return None
     return Caller(known.name, Role[known.role.upper()], credential=known.credential)
 
 
 def end_session(view: ClusterView, own: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """End a session. `own` is its id, which is the beginning of its hash."""
+    """End a session. `own` is its id, which is a prefix of its hash."""
     found = {key: known for key, known in view.sessions.items() if own and key.startswith(own)}
     if len(found) != 1:
         raise Refused([unknown_name("session", own, [key[:SHOWN_CHARACTERS] for key in view.sessions], "session")])
@@ -184,7 +185,7 @@ def end_session(view: ClusterView, own: str, change_context: ChangeContext) -> C
 
 
 def list_sessions(context: ReadContext) -> SessionList:
-    """Return all sessions that have not ended, the newest first."""
+    """Return all valid sessions, newest first."""
     now_s = context.wall_time_s()
     valid = valid_credentials(context.view, now_s)
     known: list[tuple[str, Known[SignedIn]]] = sorted(
@@ -207,7 +208,7 @@ def list_sessions(context: ReadContext) -> SessionList:
 
 
 def end_access(view: ClusterView, name: str) -> list[Write]:
-    """Return the writes that delete the sessions and links of a person, but at most `MAX_DELETIONS` of each."""
+    """Return the writes that delete a user's sessions and links, at most `MAX_DELETIONS` of each."""
     sessions = (keys.SESSION + own for own, known in view.sessions.items() if _is_of(known.record, name))
     links = (keys.SIGN_IN_LINK + own for own, known in view.sign_in_links.items() if _is_of(known.record, name))
     return [delete(key) for found in (sessions, links) for key in itertools.islice(found, MAX_DELETIONS)]

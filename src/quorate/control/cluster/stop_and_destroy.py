@@ -1,8 +1,8 @@
-"""Stop the whole cluster (`cluster stop`), or end it for good (`cluster destroy`) (behaviours 02 §3.2, §3.3).
+"""Stop the whole cluster (`cluster stop`), or destroy it (`cluster destroy`) (behaviours 02 §3.2, §3.3).
 
-One transaction tells every node that is up to stop. No group moves while the nodes stop, because a stopping node takes
-no groups. Each node waits for the others before it ends, so every node can still record that it has left. After
-`cluster destroy`, the record of the cluster tells each node to archive its files.
+One transaction tells every node that is up to stop. No group moves meanwhile, because a stopping node takes no groups.
+Each node waits for the others before it exits, so every node can still record that it has left. After `cluster
+destroy`, the cluster's record tells each node to archive its files.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def stop_cluster(view: ClusterView, change_context: ChangeContext) -> Change[Cha
 
 
 def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Stop every node and end the cluster.
+    """Stop every node and destroy the cluster.
 
     The nodes archive their files. After that, their machines belong to no cluster.
     """
@@ -77,7 +77,7 @@ def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: 
 
 
 def all_nodes_left(view: ClusterView, done: ChangeResult) -> Condition:
-    """Return the condition that is done when every node has left, so that nothing of the cluster runs anywhere."""
+    """Return a condition that is met when every node has left, so that nothing of the cluster runs anywhere."""
     del view, done
     return lambda view: "pending" if view.authority.up() else "done"
 
@@ -89,7 +89,7 @@ def still_up(view: ClusterView) -> tuple[Problem, ...]:
 
 
 def _stopping(view: ClusterView, at_s: float) -> tuple[list[Guard], list[Write]]:
-    """Return the guards and writes that tell every node to stop, if the node is up and not stopping for good yet."""
+    """Return the guards and writes that stop every node that is up and is not already shutting down."""
     guards: list[Guard] = []
     writes: list[Write] = []
     for node in sorted(view.authority.up()):

@@ -1,8 +1,8 @@
-"""Issue, renew, list and revoke the certificates of people who use the API (design §8).
+"""Issue, renew, list and revoke the client certificates of API users (design §8).
 
-A certificate gives access only as long as the database has a record for its public key. The record contains the
-person's role. So deleting the record ends the access at once, and a certificate that somebody else signs gives no
-access. `control.execution.context.Signer` signs the certificates.
+A certificate grants access only while the store has a record for its public key, which holds the user's role. So
+deleting the record revokes access immediately, and a forged certificate grants nothing.
+`control.execution.context.Signer` signs the certificates.
 """
 
 from __future__ import annotations
@@ -37,16 +37,16 @@ from quorate.schema.users import UserCertificateRequest, UserList, UserView
 WARN_DAYS: Final = 30
 DAY_S: Final = 86_400
 MAX_CERTIFICATES: Final = 100
-"""The largest number of certificates of one person, so that one transaction can always revoke all of them."""
+"""The maximum number of certificates per user, so that one transaction can always revoke them all."""
 
 
 def issue_certificate(
     view: ClusterView, request: UserCertificateRequest, key_hash: str | None, change_context: ChangeContext
 ) -> Change[UserCertificate]:
-    """Let a person use the API with a new certificate.
+    """Record a new client certificate that gives a user access to the API.
 
-    `key_hash` is the hash of the public key in the certificate request, or None if the request cannot be read. If the
-    person has the largest number of certificates, the new one replaces one that has expired.
+    `key_hash` is the hash of the public key in the CSR, or None if the CSR cannot be parsed. If the user already has
+    the maximum number of certificates, the new one replaces an expired one.
     """
     problems = name_problems(request.name, "name")
     present = {
@@ -91,10 +91,10 @@ def issue_certificate(
 def renew_certificate(
     view: ClusterView, caller: Caller, key_hash: str | None, change_context: ChangeContext
 ) -> Change[UserCertificate]:
-    """Renew the caller's certificate for the same period as when it was issued.
+    """Renew the caller's certificate for its original validity period.
 
-    A certificate can be renewed only once a day. Without this limit, endless renewals could fill the history and push
-    out its oldest changes.
+    A certificate can be renewed only once a day. Otherwise repeated renewals could push the oldest changes out of the
+    history.
     """
     if key_hash is None:
         raise Refused([error("certificate_request_bad", where="certificate_request")])
@@ -115,13 +115,13 @@ def renew_certificate(
 
 
 def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Revoke all certificates of a person, delete the person's password, and end all sessions in the console.
+    """Revoke all certificates of a user, delete the password, and end all console sessions.
 
-    The person loses access at once, even on connections that are open. Sessions and join tokens end with their
-    credential, also those that this change does not delete.
+    The user loses access immediately, even on open connections. Sessions and join tokens become invalid with their
+    credential, even those that this transaction does not delete.
 
-    The change has no guards, because the person could make them fail again and again. So it misses a certificate that
-    is issued at the same moment: `revoke_rest` must follow.
+    The transaction has no guards, because the user could make them fail indefinitely. So it can miss a certificate that
+    is issued concurrently: `revoke_rest` must follow.
     """
     people = _access_records(view)
     found = {key: record for key, record in people.items() if record.name.casefold() == name.casefold()}
@@ -142,14 +142,14 @@ def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> 
 
 
 def revoke_rest(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Revoke the access that a person has got during the revocation. Change nothing if there is none."""
+    """Revoke any access that a user gained during `revoke_user`. Change nothing if there is none."""
     if any(record.name.casefold() == name.casefold() for record in _access_records(view).values()):
         return revoke_user(view, name, change_context)
     return no_change(ChangeResult(id=name, name=name, changed=False))
 
 
 def _access_records(view: ClusterView) -> dict[str, UserCertificate | Password]:
-    """Return the certificates and passwords of all people, by their keys in the database."""
+    """Return the certificates and passwords of all users, by store key."""
     return {
         **{keys.USER + key: known.record for key, known in sorted(view.users.items())},
         **{keys.PASSWORD + key: known.record for key, known in view.passwords.items()},
@@ -157,7 +157,7 @@ def _access_records(view: ClusterView) -> dict[str, UserCertificate | Password]:
 
 
 def list_users(context: ReadContext) -> UserList:
-    """Return the certificates and passwords of all people, sorted by name."""
+    """Return the certificates and passwords of all users, sorted by name."""
     certificates = [
         UserView(
             name=known.record.name,
@@ -183,10 +183,10 @@ def list_users(context: ReadContext) -> UserList:
 
 
 def user_problems(view: ClusterView, now_s: float) -> list[Problem]:
-    """Return a warning for each person whose access has expired or will expire soon.
+    """Return a warning for each user whose access has expired or will expire soon.
 
-    There is no warning for a certificate that has been replaced. An expired certificate does no harm, and revoking it
-    would also revoke the person's valid certificates.
+    There is no warning for a certificate that has been replaced. An expired certificate is harmless, and revoking it
+    would also revoke the user's valid certificates.
     """
     records = sorted((known.record for known in view.users.values()), key=lambda record: record.expires_s)
     last = {record.name.casefold(): record for record in records}
@@ -206,23 +206,23 @@ def user_problems(view: ClusterView, now_s: float) -> list[Problem]:
 
 
 def _warned_s(record: UserCertificate) -> float:
-    """Return how many seconds before its end a certificate causes a warning.
+    """Return how many seconds before expiry a certificate causes a warning.
 
-    The warning comes 30 days before the end, or after three quarters of the validity if that is later.
+    That is 30 days, or the last quarter of the validity period if that is shorter.
     """
     return min(WARN_DAYS, record.days / 4) * DAY_S
 
 
 def servers(view: ClusterView) -> tuple[str, ...]:
-    """Return the SHA-256 hash of every node's public key, and of the key at the cluster's own address."""
+    """Return the SHA-256 hashes of the public keys of all nodes and of the cluster address."""
     shared = (view.cluster_certificate.record.public_key,) if view.cluster_certificate is not None else ()
     return (*sorted(known.record.public_key for known in view.nodes.values()), *shared)
 
 
 def endpoints(view: ClusterView) -> tuple[str, ...]:
-    """Return the addresses of the API in the form that the profile of a client contains.
+    """Return the API URLs for a client context.
 
-    The cluster's own address is the first, because it is on a node that works.
+    The cluster address comes first, because it is always on a working node.
     """
     port = next((known.record.api_port for known in view.nodes.values()), 0)
     found = (*((address, port) for address in cluster_addresses(view)), *api_addresses(view))

@@ -1,1 +1,1 @@
-"""Describe the cluster as a configuration file, and change the cluster as such a file says (decision 0191)."""
+"""Export the cluster's configuration as a file, and apply such a file (decision 0191)."""

@@ -1,6 +1,6 @@
-"""Change the cluster as a configuration file says, and compare it with such a file (decision 0191).
+"""Apply a configuration file to the cluster, or compare the two (decision 0191).
 
-All changes are made in one transaction, or none. Objects that are as in the file are not touched.
+All changes are made atomically, in one transaction. Objects that already match the file are not touched.
 """
 
 from __future__ import annotations
@@ -43,13 +43,13 @@ from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
 MAX_DETAILS: Final = 50
-"""The largest number of objects that the history names in the detail of a change."""
+"""The maximum number of objects listed in the detail of an audit record."""
 
 
 def apply_configuration(view: ClusterView, given: FileInput, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Return the change that makes the cluster as the file says. Raises Refused with the problems of all objects.
+    """Build the transaction that makes the cluster match the file.
 
-    `where` in each problem is the path of the value in the file.
+    Raises Refused with the problems of all objects. Each problem's `where` is the path of the value in the file.
     """
     commands = _run_commands(view, given, change_context)
     if commands.problems:
@@ -72,7 +72,7 @@ def apply_configuration(view: ClusterView, given: FileInput, change_context: Cha
 
 
 def _guarded(view: ClusterView, change: Change[ChangeResult]) -> Change[ChangeResult]:
-    """Return the change with a guard on every specification that it writes, because it can be written later."""
+    """Add a guard on every spec that the transaction writes, because it may be committed later."""
     known = {each.key for each in change.guards}
     found = {write.key for write in change.writes if class_of(write.key) is not None} - known
     return replace(change, guards=(*change.guards, *(guard(key, known_record(view, key)) for key in sorted(found))))
@@ -92,9 +92,9 @@ def compare_configuration(
 
 
 def objections_of_types(view: ClusterView, wanted: Configuration, types: TypeCatalogue) -> dict[str, Sequence[Problem]]:
-    """Return what the types of new and changed resources have against their properties, by `GROUP/NAME`.
+    """Have the resource types validate the properties of new and changed resources.
 
-    This can take seconds, so run it in a thread.
+    Return the problems by `GROUP/NAME`. This can take seconds, so run it in a thread.
     """
     found = dict[str, Sequence[Problem]]()
     for group_name, group in wanted.groups.items():
@@ -109,7 +109,7 @@ def objections_of_types(view: ClusterView, wanted: Configuration, types: TypeCat
 
 
 def _run_commands(view: ClusterView, given: FileInput, change_context: ChangeContext) -> FileCommands:
-    """Create first, then change, then delete, so that no object misses one that it needs."""
+    """Create first, then change, then delete, so that no object lacks one that it depends on."""
     commands = FileCommands(view, given, change_context)
     _check_names(commands)
     _change_settings(commands)
@@ -127,7 +127,7 @@ def _run_commands(view: ClusterView, given: FileInput, change_context: ChangeCon
 
 
 def _check_names(commands: FileCommands) -> None:
-    """Add a problem for each name that two objects of the same kind have. Upper and lower case do not matter."""
+    """Add a problem for each duplicate name (case-insensitive) among objects of one kind."""
     wanted = commands.given.wanted
     sections: list[tuple[str, str, Iterable[str]]] = [
         ("group", "groups", wanted.groups),
@@ -146,7 +146,7 @@ def _check_names(commands: FileCommands) -> None:
 
 
 def _check_secrets(commands: FileCommands) -> None:
-    """Add a problem for each given secret that the file does not name."""
+    """Add a problem for each supplied secret that the file does not list."""
     wanted = commands.given.wanted
     for holder, secrets in commands.given.secrets.items():
         named = {
@@ -192,7 +192,7 @@ def _changed_objects(view: ClusterView, combined: CombinedChange) -> tuple[Objec
 
 
 def _short(change: ObjectChange, after: Plain) -> ObjectChange:
-    """Return the change of an object without the defaults of a new object, and without the fields of a removed one."""
+    """Shorten an object's diff: omit the defaults of a new object, and the fields of a removed one."""
     if change.action == "changed":
         return change
     shown = after.keys() - {"id", "name", "since_s"}

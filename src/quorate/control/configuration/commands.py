@@ -1,7 +1,7 @@
-"""Run the ordinary commands for the objects of a configuration file, one after the other, on a copy of the replica.
+"""Run the ordinary commands for the objects of a configuration file, in sequence, on a copy of the cache.
 
-So each change is checked as if an administrator made it alone, and groups that are online go on running unless a
-command says something else. The problems of all commands are collected.
+Each change is thus validated as if an administrator had made it alone, and groups that are online keep running unless a
+command stops them. The problems of all commands are collected.
 """
 
 from __future__ import annotations
@@ -31,29 +31,29 @@ from quorate.schema.configuration import Configuration, Settings
 
 Spec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver | CheckSpec
 MARK: Final = "managed_by"
-"""The setting with the mark of the configuration file that has an object."""
+"""The name of the label that says which configuration file manages an object."""
 IGNORE_AGENT: Final = "--ignore-agent"
-"""The only option of other commands that `quorate apply` has, too."""
+"""The only override option of other commands that `quorate apply` also has."""
 
 
 class FileInput(LocalValue):
-    """Contains the configuration of a file, and what else the commands need to know."""
+    """A parsed configuration file, and the other inputs that its commands need."""
 
     wanted: Configuration
     is_complete: bool = True
-    """False if parts of the file could not be read. Then nothing is deleted, and only further problems are found."""
+    """False if parts of the file could not be parsed. Then nothing is deleted, and the run only collects problems."""
     secrets: Mapping[str, Mapping[str, tuple[str, ...]]] = {}
-    """The lines of the given secrets, by the name of its object and the name of the secret."""
+    """The lines of each supplied secret, by object name and secret name."""
     objections: Mapping[str, Sequence[Problem]] = {}
-    """What the types of resources have against the properties in the file, by `GROUP/NAME`."""
+    """The problems that resource types found in the file's properties, by `GROUP/NAME`."""
     absent_agents: frozenset[str] = frozenset()
     """The fence agents that this node does not have."""
     copies: Mapping[str, Copies] = {}
-    """Where new resources run already, by `GROUP/NAME`."""
+    """The nodes on which new resources are already running, by `GROUP/NAME`."""
 
 
 class FileCommands:
-    """Runs commands, and collects their changes, problems and warnings."""
+    """Runs the commands for a configuration file, and collects their writes, problems and warnings."""
 
     def __init__(self, view: ClusterView, given: FileInput, change_context: ChangeContext) -> None:
         self.combined = CombinedChange(view)
@@ -62,7 +62,7 @@ class FileCommands:
         self.problems: list[Problem] = []
         self.warnings: list[Problem] = []
         self.undeletable: list[str] = []
-        """The database keys of objects that are not in the file any more, but cannot be deleted now."""
+        """The store keys of objects that are no longer in the file, but cannot be deleted now."""
         self._change_context = change_context
         self._failed: set[str] = set()
 
@@ -74,7 +74,7 @@ class FileCommands:
     def run(self, path: str, command: Callable[..., Change[ChangeResult]], *given: object, part: str = "") -> bool:
         """Run a command for the object at this path of the file. Return False if the command was refused.
 
-        `part` tells several new objects at one path apart, because each of them gets an id.
+        `part` distinguishes several new objects at one path, because each needs its own id.
         """
         own = str(uuid5(UUID(self._change_context.id), path + part))
         try:
@@ -88,14 +88,14 @@ class FileCommands:
         return True
 
     def create(self, name: str, path: str, command: Callable[..., Change[ChangeResult]], *given: object) -> bool:
-        """Run a command that creates an object. If it is refused, nobody is told that the object is missing."""
+        """Run a command that creates an object. If it is refused, suppress later "unknown name" errors for it."""
         if self.run(path, command, *given):
             return True
         self._failed.add(name)
         return False
 
     def run_in_possible_order(self, changes: Iterable[Callable[[], None]]) -> None:
-        """Make changes of dependencies. A change that would close a circle waits until another one has opened it."""
+        """Apply dependency changes. One that would create a cycle is retried after the others."""
         waiting = list(changes)
         while waiting:
             later, found = list[Callable[[], None]](), list[Problem]()
@@ -115,9 +115,9 @@ class FileCommands:
         return problem.code == "name_unknown" and any(quoted(name) in problem.what for name in self._failed)
 
     def marked(self, path: str, kind: str, settings: Settings, present: Spec | None) -> Settings:
-        """Return the settings of an object with its mark.
+        """Return the settings of an object with its `managed_by` label.
 
-        If the object belongs to another file, add this problem, and keep the mark, so that other problems are found.
+        If another file manages the object, add a problem but keep that label, so that further problems are found.
         """
         mark = str(settings.get(MARK) or self.given.wanted.managed_by)
         if present is not None and present.managed_by not in {"", mark}:
@@ -126,12 +126,12 @@ class FileCommands:
         return {**{n: v for n, v in settings.items() if n != MARK}, **({MARK: mark} if mark else {})}
 
     def given_secrets(self, name: str, listed: Iterable[str]) -> dict[str, str]:
-        """Return the given values of the secrets that an object lists in the file. Each of them is one line."""
+        """Return the supplied values of the secrets that an object lists in the file. Each is one line."""
         given = self.given.secrets.get(name, {})
         return {own: given[own][0] for own in listed if own in given}
 
     def name_missing_secrets(self, path: str, key: str, names: Iterable[str]) -> None:
-        """Add the names of secrets whose values nobody has given yet. The warnings say how to give them."""
+        """Add placeholders for secrets whose values have not been supplied. The warnings say how to set them."""
         known = known_record(self.view, key)
         missing = {name: Secret() for name in names if known is not None and name not in known.record.secrets}
         if missing:
@@ -139,7 +139,7 @@ class FileCommands:
 
 
 def complete(kind: PropertyClass, settings: Settings) -> Settings:
-    """Return the settings, and None for all others, so that they get their defaults."""
+    """Return the settings with None for every missing property, which resets it to its default."""
     given = {found.name for name in settings if (found := find_common(kind.settable, name)) is not None}
     return {d.name: None for d in kind.settable if d.name not in given} | settings
 
@@ -158,7 +158,7 @@ def _placed(path: str, problem: Problem) -> Problem:
 
 
 def _for_file(missing: Problem, resource: str) -> Problem:
-    """Return a problem about a missing property, with advice for a file instead of `quorate resource create`."""
+    """Reword a missing-property problem for a configuration file instead of `quorate resource create`."""
     option, name = "--secret-file ", missing.where.rpartition(".")[2]
     for_apply, ways = f"{option}{shlex.quote(resource)}/", missing.remedy.removeprefix("give ")
     if secret := re.search(rf"{option}(\S+)=FILE", ways):

@@ -1,4 +1,4 @@
-"""Delete the objects with the mark of a configuration file that are not in this file any more."""
+"""Delete the objects that a configuration file manages but no longer lists."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def delete_unlisted(commands: FileCommands) -> None:
-    """Delete the objects that this file had before. A file without a mark deletes nothing."""
+    """Delete the objects that this file manages but no longer lists. Do nothing if it has no `managed_by`."""
     wanted, view = commands.given.wanted, commands.view
     if not wanted.managed_by or not commands.given.is_complete:
         return
@@ -60,7 +60,6 @@ def delete_unlisted(commands: FileCommands) -> None:
 
 
 def _folded(names: Iterable[str]) -> set[str]:
-    """Return the names in the form in which they are compared."""
     return {name.casefold() for name in names}
 
 
@@ -76,7 +75,7 @@ def _delete(
 
 
 def _dependents_first(found: list[ResourceSpec]) -> list[ResourceSpec]:
-    """Return the resources in an order in which each comes before the resources that it depends on."""
+    """Sort resources so that each comes before those that it depends on."""
     ordered, left = list[ResourceSpec](), {spec.id: spec for spec in found}
     while left:
         needed = {own for spec in left.values() for own in providers(spec.depends_on)}

@@ -24,7 +24,7 @@ from quorate.schema.groups import NewGroup
 
 
 def change_checks(commands: FileCommands) -> None:
-    """Bring all checks of the file into the wanted state."""
+    """Create or update the checks of the file."""
     for name, entry in commands.given.wanted.checks.items():
         known, path = commands.view.checks.get(name.casefold()), f"checks.{name}"
         mark = commands.marked(path, "check", {MARK: entry.managed_by}, known.record if known is not None else None)
@@ -36,7 +36,7 @@ def change_checks(commands: FileCommands) -> None:
 
 
 def change_groups(commands: FileCommands) -> None:
-    """Bring all groups of the file into the wanted state, without their resources and dependencies."""
+    """Create or update the groups of the file, without their resources and dependencies."""
     for name, entry in commands.given.wanted.groups.items():
         view, path = commands.view, f"groups.{name}"
         spec = view.find(view.groups, name)
@@ -48,7 +48,7 @@ def change_groups(commands: FileCommands) -> None:
 
 
 def change_group_dependencies(commands: FileCommands) -> None:
-    """Set what each group of the file waits for."""
+    """Set the dependencies of each group of the file."""
     wanted = commands.given.wanted.groups.items()
     commands.run_in_possible_order(partial(_change_dependency, commands, name, entry) for name, entry in wanted)
 
@@ -71,9 +71,9 @@ def change_group_states(commands: FileCommands) -> None:
 
 
 def change_group_sets(commands: FileCommands) -> None:
-    """Bring all group sets of the file into the wanted state.
+    """Create or update the group sets of the file.
 
-    A group can be in one set only. So groups leave their former sets before any set gets new groups.
+    A group can be in only one set, so groups leave their previous sets before any set gets new groups.
     """
     wanted = commands.given.wanted.group_sets
     for name in wanted:
@@ -97,7 +97,7 @@ def _release_groups(commands: FileCommands, wanted: dict[str, GroupSetEntry]) ->
     for spec in [known.record for known in commands.view.sets.values()]:
         entry = wanted.get(spec.name.casefold())
         if entry is None and (not mark or spec.managed_by != mark):
-            continue  # the set belongs to others
+            continue  # this file does not manage the set
         present = set_entry(commands.view, spec).groups
         listed = set(map(str.casefold, entry.groups)) if entry is not None else set()
         left = tuple(name for name in present if name.casefold() in listed)
@@ -106,7 +106,7 @@ def _release_groups(commands: FileCommands, wanted: dict[str, GroupSetEntry]) ->
 
 
 def change_fence_devices(commands: FileCommands) -> None:
-    """Bring all fence devices of the file into the wanted state."""
+    """Create or update the fence devices of the file."""
     for name, entry in commands.given.wanted.fence_devices.items():
         _fence_device(commands, name, entry)
 
@@ -133,7 +133,7 @@ def _fence_device(commands: FileCommands, name: str, entry: FenceDeviceEntry) ->
 
 
 def change_alert_receivers(commands: FileCommands) -> None:
-    """Bring all alert receivers of the file into the wanted state."""
+    """Create or update the alert receivers of the file."""
     for name, entry in commands.given.wanted.alert_receivers.items():
         _alert_receiver(commands, name, entry)
 

@@ -1,7 +1,6 @@
-"""Describe the present configuration as a configuration file has it, without defaults and secrets.
+"""Export the current configuration in the form of a configuration file, without defaults and secrets.
 
-`control.configuration.apply` compares these entries with those of a file. So a file that was just exported changes
-nothing.
+`control.configuration.apply` compares these entries with those of a file, so applying a fresh export changes nothing.
 """
 
 from __future__ import annotations
@@ -63,8 +62,8 @@ def present_configuration(
 ) -> Configuration:
     """Return the configuration of the cluster.
 
-    With `mark`, return only the objects that the configuration file with this mark has. With `states`, include the
-    desired states of the groups.
+    With `mark`, return only the objects with this `managed_by` label. With `states`, include the desired states of the
+    groups.
     """
     groups = {
         spec.name: replace(
@@ -116,7 +115,7 @@ def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
 
 
 def secret_notes(view: ClusterView, configuration: Configuration) -> list[str]:
-    """Return the command that sets each secret which the configuration names."""
+    """Return, for each secret that the configuration lists, the command that sets it."""
     resources = {full_name(group, name) for group, one in configuration.groups.items() for name in one.resources}
     holders = [spec for spec in _sorted(view.stored_resources.values()) if view.full_name(spec) in resources]
     devices = [spec for spec in _sorted(view.fence_devices.values()) if spec.name in configuration.fence_devices]
@@ -126,12 +125,12 @@ def secret_notes(view: ClusterView, configuration: Configuration) -> list[str]:
 
 
 def desired_state(view: ClusterView, group: str) -> DesiredState:
-    """Return if a group should be online or offline."""
+    """Return the desired state of a group: online or offline."""
     return "online" if view.intent(group).persistent_state else "offline"
 
 
 def group_entry(view: ClusterView, spec: GroupSpec) -> GroupEntry:
-    """Return a group without its resources."""
+    """Return the file entry for a group, without its resources."""
     settings = differing(spec, GROUP_PROPERTIES)
     if spec.preferred_owners:
         settings["preferred_owners"] = [node_name(view, node) for node in spec.preferred_owners]
@@ -139,7 +138,7 @@ def group_entry(view: ClusterView, spec: GroupSpec) -> GroupEntry:
 
 
 def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> ResourceEntry:
-    """Return a resource. If this node lacks its type, settings with the type's defaults are included."""
+    """Return the file entry for a resource. If this node lacks its type, the type's defaults are not omitted."""
     manifest = types.find(spec.type)
     names = {own: known.name for own, known in view.resources_of.get(spec.group, {}).items()}
     return ResourceEntry(
@@ -156,13 +155,13 @@ def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) 
 
 
 def set_entry(view: ClusterView, spec: GroupSetSpec) -> GroupSetEntry:
-    """Return a group set."""
+    """Return the file entry for a group set."""
     groups = tuple(view.groups[own].record.name for own in spec.groups if own in view.groups)
     return GroupSetEntry(settings=differing(spec, SET.settable), groups=groups, depends_on=_waits_for(view, spec))
 
 
 def fence_entry(view: ClusterView, spec: FenceDevice) -> FenceDeviceEntry:
-    """Return a fence device."""
+    """Return the file entry for a fence device."""
     return FenceDeviceEntry(
         agent=spec.agent,
         plugs={node_name(view, int(node)): plug for node, plug in sorted(spec.plugs.items())},
@@ -178,7 +177,7 @@ def fence_entry(view: ClusterView, spec: FenceDevice) -> FenceDeviceEntry:
 
 
 def receiver_entry(spec: AlertReceiver) -> AlertReceiverEntry:
-    """Return a receiver of alerts."""
+    """Return the file entry for an alert receiver."""
     settings = {name: getattr(spec, name) for name in alert_receivers.SETTINGS}
     return AlertReceiverEntry(secrets=tuple(sorted(spec.secrets)), **settings)
 
@@ -206,7 +205,7 @@ def _waits_for(view: ClusterView, spec: GroupSpec | GroupSetSpec) -> str:
 
 
 def _with_common_mark(made: Configuration, mark: str = "") -> Configuration:
-    """Write the mark once for the whole file if all objects have the same mark."""
+    """Move the `managed_by` label to the top of the file if all objects have the same one."""
     settings = [entry.settings for entry in made.groups.values()]
     settings += [entry.settings for entry in made.group_sets.values()]
     settings += [one.settings for group in made.groups.values() for one in group.resources.values()]

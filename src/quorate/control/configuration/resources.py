@@ -42,7 +42,7 @@ class _Member(LocalValue):
 
 
 def change_resources(commands: FileCommands) -> None:
-    """Bring all resources of the file into the wanted state. All of them exist before any gets its dependencies."""
+    """Create or update the resources of the file. All are created before any dependencies are set."""
     ready = [(member, settings) for member in _members(commands.given.wanted) if (settings := _exist(commands, member))]
     commands.run_in_possible_order(partial(_change, commands, member, settings[0]) for member, settings in ready)
 
@@ -54,10 +54,7 @@ def _members(wanted: Configuration) -> Iterator[_Member]:
 
 
 def _exist(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
-    """Create the resource if its group does not have it.
-
-    Return the settings of the resource. Return None if there was a problem.
-    """
+    """Create the resource if its group lacks it. Return its settings, or None if there was a problem."""
     view, entry, path = commands.view, member.entry, member.path
     spec = member.find(view)
     settings = commands.marked(path, "resource", entry.settings, spec)
@@ -93,7 +90,7 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
     wanted = replace(entry, type=spec.type, settings=settings, secrets=tuple(sorted(entry.secrets)))
     if not secrets and resource_entry(view, commands.types, spec) == wanted:
         return
-    # The names come first, because the change is refused if a required secret has not even a name.
+    # Add the placeholders first, because the change is refused if a required secret is not even listed.
     commands.name_missing_secrets(path, keys.SPEC_RESOURCE + spec.id, [n for n in entry.secrets if n not in secrets])
     unlisted = spec.secrets.keys() - set(entry.secrets)
     removed = with_node_names(view, spec.properties).keys() - with_known_nodes(view, entry.properties, []).keys()
@@ -111,7 +108,7 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
 
 
 def _secrets(commands: FileCommands, member: _Member) -> Settings:
-    """Return the given values of the resource's secrets. A secret that is a list has one entry for each line."""
+    """Return the supplied values of the resource's secrets. A list-valued secret has one entry per line."""
     manifest = commands.types.find(member.entry.type)
     found: Settings = {}
     given = commands.given.secrets

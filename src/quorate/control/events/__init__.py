@@ -1,1 +1,1 @@
-"""Turns changes of the database into events for people."""
+"""Turn changes in the store into human-readable events."""

@@ -1,4 +1,4 @@
-"""Find out for which groups the answers of the API differ after a change of the database."""
+"""Determine which groups a change in the store affects in the API's responses."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ from quorate.schema.events import DatabaseChange
 
 CHANGES_KEPT: Final = 200
 _WITHOUT_EFFECT: Final = (keys.AUDIT, keys.PAST, keys.NAME, keys.SESSION, keys.SIGN_IN_LINK, keys.PLANNED_MOVES)
-"""Keys whose records no view of the whole cluster shows."""
+"""Prefixes of keys that no cluster-wide view shows."""
 
 
 class ChangedGroups:
-    """Remembers which groups the last changes of the database concerned."""
+    """Tracks which groups the recent changes in the store affected."""
 
     def __init__(self) -> None:
         self._last = DatabaseChange(generation=0, revision=0, others=True)
         self._kept: deque[tuple[int, DatabaseChange]] = deque(maxlen=CHANGES_KEPT)
 
     def note(self, number: int, view: ClusterView, changed: Iterable[str] | None) -> None:
-        """Remember the change `number`. `changed` contains the changed keys, or is None if all may have changed."""
+        """Record change `number`. `changed` contains the changed keys, or is None if any may have changed."""
         groups, others = set[str](), changed is None
         for key in changed or ():
             if key.startswith(_WITHOUT_EFFECT):
@@ -41,7 +41,7 @@ class ChangedGroups:
         self._kept.append((number, self._last))
 
     def since(self, number: int) -> DatabaseChange:
-        """Return all changes after the change `number` as one."""
+        """Return all changes after change `number`, merged into one."""
         found = [change for at, change in self._kept if at > number]
         is_complete = len(self._kept) < CHANGES_KEPT or self._kept[0][0] <= number + 1
         return DatabaseChange(
@@ -53,7 +53,7 @@ class ChangedGroups:
 
 
 def _group_of(view: ClusterView, key: str) -> str:
-    """Return the id of the group that a key is about, or an empty text."""
+    """Return the id of the group that a key belongs to, or ""."""
     for prefix in (keys.SPEC_RESOURCE, keys.REPLICATION):
         if key.startswith(prefix):
             return _group_of_resource(view, key.removeprefix(prefix))

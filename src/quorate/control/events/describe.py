@@ -1,8 +1,8 @@
-"""Describe changes of the replica as events for people, such as a node that fails or a group that changes its owner.
+"""Derive human-readable events from changes in the cache, such as a node failure or a group's new owner.
 
-`EventDescriptions` remembers the last state of every object, and compares only objects whose database keys changed. So
-describing a change takes the same time in a cluster of ten groups and in one of a thousand. The first call of
-`describe` returns no events, because it only reads the state at the start.
+`EventDescriptions` remembers the last state of every object, and compares only those whose store keys changed. So the
+cost of a change does not depend on the number of groups. The first call of `describe` only records the initial state,
+and returns no events.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from quorate.model.shown_text import counted, readable
 
 
 class EventDescriptions:
-    """Describes changes of the replica as events, and remembers which states it has already described."""
+    """Derives events from changes in the cache, by comparing each object with its last known state."""
 
     def __init__(self) -> None:
         self._has_started = False
@@ -40,13 +40,13 @@ class EventDescriptions:
         self._suspended: frozenset[int] = frozenset()
         self._nodes: dict[int, str] = {}
         self._quarantined: dict[int, float] = {}
-        """The newest failure of each node in quarantine, as seconds of the coordinator's wall clock."""
+        """The time of the latest failure of each quarantined node, by the coordinator's wall clock."""
         self._incidents: set[str] = set()
         self._moves: dict[int, int] = {}
-        """For each change that moved groups, the number of these groups."""
+        """The number of groups that each change moved, by revision."""
 
     def describe(self, view: ClusterView, changed: Iterable[str] | None) -> list[ClusterEvent]:
-        """Return the events since the last call, for objects with these database keys. None means all keys."""
+        """Return the events since the last call, for objects with these store keys. None means all keys."""
         if changed is None:
             found = list(self._describe_all(view))
             found += self._specifications.describe(view, None)
@@ -83,7 +83,7 @@ class EventDescriptions:
     def _describe_membership(self, view: ClusterView) -> list[ClusterEvent]:
         """Return an event that lists all nodes that are up, if this list has changed.
 
-        If one change of the database concerns several nodes, there is still only one event.
+        A transaction that affects several nodes still gives only one event.
         """
         up = frozenset(view.authority.up())
         if up == self._up:
@@ -177,7 +177,7 @@ class EventDescriptions:
         self._incidents = set(view.incidents)
 
     def _describe_moves(self, view: ClusterView) -> Iterator[ClusterEvent]:
-        """Report what became of the moves that somebody asked for."""
+        """Report the outcome of requested moves."""
         now = {revision: known.record.total for revision, known in view.planned_moves.items()}
         for revision in sorted(revision for revision, total in now.items() if self._moves.get(revision) != total):
             words = {"summary": moves_sentence(view, view.planned_moves[revision].record)}

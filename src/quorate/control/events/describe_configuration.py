@@ -1,7 +1,7 @@
-"""Describe changes of specifications as events, such as an object that was created or a property that was set (PP-12).
+"""Derive events from changes of specs, such as a created object or a changed property (PP-12).
 
-`SpecificationEvents` remembers the last version of every specification. If the key of a specification changed, it
-compares the fields of both versions.
+`SpecificationEvents` remembers the last version of every spec. When a spec's key changes, it compares the fields of
+both versions.
 """
 
 from __future__ import annotations
@@ -22,25 +22,19 @@ _FIELDS_WITHOUT_EVENT: Final = {
     *("name", "group", "next_node", "destroyed", "failover_resumed_at_s"),
     *("votes", "vote_pending", "member"),
 }
-"""Fields whose changes are not described in this module.
-
-Some of these fields have their own events. The others are changed by the cluster itself.
-"""
+"""Fields that cause no event here: they have their own events, or the cluster changes them itself."""
 _KINDS_WITH_EVENTS: Final = {"resource", "set", "fence_device", "alert_receiver", "check", "resource_type"}
-"""Kinds of objects whose creation and deletion are described in this module.
-
-Other modules describe those of other kinds.
-"""
+"""The kinds of objects whose creation and deletion this module reports. Other modules report the rest."""
 
 
 class SpecificationEvents:
-    """Describes changes of specifications as events, and remembers which versions it has already described."""
+    """Derives events from changes of specs, by comparing each with its last known version."""
 
     def __init__(self) -> None:
         self._known: dict[str, Value] = {}
 
     def describe(self, view: ClusterView, changed: Iterable[str] | None) -> Iterator[ClusterEvent]:
-        """Return the events since the last call, for specifications with these database keys. None means all keys."""
+        """Return the events since the last call, for specs with these store keys. None means all keys."""
         wanted = set(self._known) | set(_all(view)) if changed is None else set(changed)
         for key in sorted(wanted):
             found = class_of(key)
@@ -53,7 +47,7 @@ class SpecificationEvents:
         if now is not None:
             self._known[key] = now
         if kind == "quorum" and before is None:
-            before = QuorumSpec()  # the cluster uses these settings until somebody chooses others
+            before = QuorumSpec()  # the defaults apply until the record is first written
         elif kind == "fault_domains" and before is None:
             before = FaultDomainTree()
         if now is not None and before is not None:
@@ -83,7 +77,7 @@ def _compare(view: ClusterView, kind: str, now: Value, before: Value) -> Iterato
 
 
 def _name(record: Value) -> str:
-    """Return the name of the object, or an empty text for the quorum settings, which have no name."""
+    """Return the name of the object, or "" for the quorum settings, which have none."""
     return getattr(record, "name", "")
 
 

@@ -1,6 +1,6 @@
-"""Describe changes of networks and network interfaces as events, such as a network that was found or is down.
+"""Derive events from changes of networks and interfaces, such as a network that was discovered or is down.
 
-`NetworkEvents` remembers the last state of every network, and compares it with the present state.
+`NetworkEvents` remembers the last state of every network, and compares it with the current one.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ NETWORK_KEYS = (keys.SPEC_NETWORK, keys.SPEC_NODE, keys.MEMBER)
 
 
 def affects_networks(key: str) -> bool:
-    """Return True if the state of a network can change when this database key changes."""
+    """Return True if a change of this store key can change the state of a network."""
     return key.startswith(NETWORK_KEYS) or (key.startswith(keys.FACT) and key.endswith(("/adapters", "/paths")))
 
 
 class NetworkEvents:
-    """Describes changes of networks as events, and remembers which states it has already described."""
+    """Derives events from changes of networks, by comparing each with its last known state."""
 
     def __init__(self) -> None:
         self._specs: dict[str, NetworkSpec] = {}

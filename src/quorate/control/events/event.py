@@ -1,4 +1,4 @@
-"""Defines an event of the cluster. The catalogue of messages contains the texts of all events."""
+"""The cluster event type. The texts of all events are in the message catalog."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from quorate.model.messages.events import EVENTS
 from quorate.model.messages.message import filled
 
 Data: TypeAlias = Mapping[str, str | int]
-"""Details of an event for programs, each under its name."""
+"""The machine-readable details of an event, by name."""
 
 
 class ClusterEvent(NamedTuple):
-    """Describes something that happened in the cluster.
+    """Something that happened in the cluster.
 
-    `code` selects the text in the catalogue of messages. `name` is the name of the object. `data` contains the details
-    for programs. The text has gaps, which are filled with `name` and the values of `data`. `words` contains more values
-    for the gaps. Such a value can also replace a value of `data`, for example a node's number by its name.
+    `code` selects a template in the message catalog, `name` is the name of the object, and `data` holds the
+    machine-readable details. The template's placeholders are filled from `name`, `data` and `words`. A value in `words`
+    overrides one in `data`, for example to show a node's name instead of its number.
     """
 
     code: str
@@ -33,5 +33,5 @@ class ClusterEvent(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The text of the event from the catalogue, with its gaps filled."""
+        """The event's message from the catalog, with its placeholders filled in."""
         return filled(EVENTS[self.code].text, {**self.data, "name": self.name, **self.words})

@@ -1,9 +1,9 @@
-"""Keeps the newest events of one node for readers, who can resume after an interruption (design §7).
+"""Buffer a node's recent events for subscribers, who can resume after a disconnect (design §7).
 
-The stream keeps a limited number of events. The id of an event consists of an id for this run of the service and a
-rising number. If a reader resumes with the id of an event that the stream still keeps, the reader misses nothing. With
-any other id, the first event is `reconnected`, and new events follow. `reconnected` means that events may be missing,
-and that the reader must read everything again (behaviours 06 A-13). A reader that is too slow also gets `reconnected`.
+The buffer is bounded. An event id consists of an id for this run of the daemon and a sequence number. A subscriber that
+resumes with the id of an event that is still buffered misses nothing. With any other id, it gets a `reconnected` event,
+followed by new events. `reconnected` means that events may have been lost, and that the subscriber must reread
+everything (behaviours 06 A-13). A subscriber that falls behind also gets `reconnected`.
 """
 
 from __future__ import annotations
@@ -38,29 +38,29 @@ def _to_event(event_id: str, at: str, event: ClusterEvent) -> Event:
 
 
 class EventBus:
-    """Passes the events of one node to its readers. Use one `EventBus` from one event loop only."""
+    """Delivers the events of one node to its subscribers. Use it from a single event loop."""
 
     def __init__(self, run: str, *, kept: int = EVENTS_KEPT) -> None:
-        """Create an empty event stream. `run` identifies this run of the service."""
+        """Create an empty event stream. `run` identifies this run of the daemon."""
         self._run = run
         self._recent_events: deque[Event] = deque(maxlen=kept)
         self._last = 0
         self._descriptions = EventDescriptions()
         self._next_change = asyncio.Event()
         self.changes = 0
-        """How often the replica has changed or an event was added."""
+        """A counter of cache changes and published events."""
         self.changed_groups = ChangedGroups()
         self.closed = False
 
     @property
     def position(self) -> str:
-        """The id of the last event. A reader that resumes with this id gets all later events."""
+        """The id of the last event. A subscriber that resumes with this id gets all later events."""
         return f"{self._run}-{self._last}"
 
     def observe(self, view: ClusterView, at: str, changed: Iterable[str] | None = None) -> None:
-        """Add the events that follow from a change of the replica to the stream.
+        """Publish the events that result from a change in the cache.
 
-        `changed` contains the changed database keys. None means that everything may have changed.
+        `changed` contains the changed store keys. None means that any key may have changed.
         """
         kept = list(changed) if changed is not None else None
         for event in self._descriptions.describe(view, kept):
@@ -75,7 +75,7 @@ class EventBus:
         self._wake()
 
     def close(self) -> None:
-        """End the subscriptions of all readers, because the service stops."""
+        """End all subscriptions, because the daemon is stopping."""
         self.closed = True
         self._wake()
 
@@ -85,17 +85,14 @@ class EventBus:
         self._next_change = asyncio.Event()
 
     async def wait_for_change(self) -> None:
-        """Wait until the replica changes or an event is added.
-
-        After this wait, callers must check again if the change is the one that they need.
-        """
+        """Wait until the cache changes or an event is published. Callers must then recheck their condition."""
         await self._next_change.wait()
 
     def since(self, after: str) -> list[Event]:
         """Return the events after the one with this id. The cost depends only on their number."""
         at, before_oldest = self._number(after), self._last - len(self._recent_events)
         if at is None or at < before_oldest:
-            # The id of another node or another run says nothing about the events here, so they are not repeated.
+            # An id from another node or run says nothing about the events here, so none are replayed.
             at = self._last if at is None else before_oldest
             return [_to_event(f"{self._run}-{at}", "", ClusterEvent("reconnected", ""))]
         return [*islice(reversed(self._recent_events), self._last - at)][::-1]
@@ -107,8 +104,8 @@ class EventBus:
 
 
 class EventContext(Context, Protocol):
-    """Gives access to one node and to its event stream."""
+    """A `Context` that also has the node's event stream."""
 
     @property
     def events(self) -> EventBus:
-        """Return the event stream of this node, which gets every change of the replica."""
+        """Return this node's event stream, which observes every change in the cache."""

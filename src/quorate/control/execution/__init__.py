@@ -1,1 +1,1 @@
-"""Contains what every command needs to find its objects, to write its change and to wait for the effect."""
+"""Infrastructure for commands: look up objects, commit transactions, and wait for their effect."""

@@ -1,8 +1,7 @@
-"""Defines the roles of users, and the caller of a request (design §7).
+"""User roles, and the identity of a request's caller (design §7).
 
-A node can forward the request of a caller whom it has identified. It names this caller and the role in the request, and
-the other node checks the role again. `api.listeners.identity` reads the certificates and sockets by which callers are
-identified.
+A node can forward the request of a caller that it has authenticated. It includes the caller's name and role, and the
+receiving node checks the role again. `api.listeners.identity` authenticates callers by certificate or socket.
 """
 
 from __future__ import annotations
@@ -24,45 +23,41 @@ class Role(enum.IntEnum):
     VIEWER = 1
     """A viewer can see everything and change nothing."""
     OPERATOR = 2
-    """An operator can bring groups online and offline, move groups, and pause, drain and stop nodes."""
+    """An operator can start, stop and move groups, and pause, drain and stop nodes."""
     ADMINISTRATOR = 3
     """An administrator can create, change and delete objects, and let machines join."""
 
 
 class Caller(LocalValue):
-    """The person or node that sent a request, with its role."""
+    """The user or node that sent a request, with its role."""
 
     name: str
     role: Role
     is_node: bool = False
-    """True if the caller is a node of the cluster that asks for itself."""
+    """True if the caller is a cluster node acting on its own behalf."""
     is_forwarded: bool = False
-    """True if another node has identified the caller, and has forwarded the request."""
+    """True if another node authenticated the caller and forwarded the request."""
     is_console: bool = False
-    """True if the caller is the console of this node, which has named no session."""
+    """True if the caller is this node's console, without a user session."""
     key: str = ""
-    """The SHA-256 hash of the caller's public key.
-
-    `key` is empty if the request came over the Unix socket of this machine.
-    """
+    """The SHA-256 hash of the caller's public key. Empty if the request came over the local Unix socket."""
     credential: str = ""
-    """The password, certificate or node that gives access. Empty for root on this machine, and for strangers."""
+    """The password, certificate or node that grants access. Empty for local root and for unauthenticated clients."""
 
 
 UNKNOWN_CALLER = Caller("", Role.NOBODY)
 CONSOLE = Caller("", Role.NOBODY, is_console=True)
-"""The console of this node. It has no rights of its own, but it can sign people in, and send requests in their
-sessions."""
+"""This node's console. It has no rights of its own, but can sign users in and send requests in their sessions."""
 
 
 def caller_with_key(key: str, nodes: Iterable[NodeSpec], users: Mapping[str, UserCertificate], now_s: float) -> Caller:
     """Return the node or user that has this public key.
 
-    Only the records of the cluster decide who has access, not the signature of the certificate. So an evicted node, a
-    witness host and a revoked user have no access, even if they could sign certificates.
+    Access depends only on the cluster's records, not on the certificate's signature. So an evicted node, a witness host
+    and a revoked user have no access, even if they can sign certificates.
     """
     user = users.get(key)
-    if user is not None and user.expires_s > now_s:  # a stolen authority could sign for any time
+    if user is not None and user.expires_s > now_s:  # a stolen CA key could sign for any validity period
         return Caller(user.name, Role[user.role.upper()], key=key, credential=certificate_credential(key, user))
     node = next((spec for spec in nodes if key and spec.public_key == key), None)
     if node is not None:
@@ -71,10 +66,10 @@ def caller_with_key(key: str, nodes: Iterable[NodeSpec], users: Mapping[str, Use
 
 
 def local_caller(user_id: int, user_name: str, service_user_id: int) -> Caller:
-    """Return the caller for a user of this machine who uses the Unix socket.
+    """Return the caller for a local user who connects over the Unix socket.
 
-    Root is an administrator. Other users have no access. If the node runs without root, as in a loopback lab, the user
-    that runs the node is an administrator, too. The user that runs a node could end the node anyway.
+    Root is an administrator, and other users have no access. If the node does not run as root, as in a loopback lab,
+    its user is an administrator too: that user could kill the node anyway.
     """
     return Caller(user_name, Role.ADMINISTRATOR if user_id in {0, service_user_id} else Role.NOBODY)
 

@@ -1,4 +1,4 @@
-"""Warn that the systemd units of the cluster stay blocked on a machine that leaves it (decision 0207)."""
+"""Warn that cluster-managed systemd units stay blocked on a machine that leaves the cluster (decision 0207)."""
 
 from __future__ import annotations
 
@@ -9,6 +9,6 @@ from quorate.model.shown_text import listed
 
 
 def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
-    """Return a warning if the cluster has systemd units. `machines` names those that leave."""
+    """Return a warning if the cluster manages systemd units. `machines` names the machines that leave."""
     units = sorted(units_of(known.record for known in view.stored_resources.values()))
     return [warning("units_stay_blocked", where="node", machines=machines, units=listed(units))] if units else []

@@ -1,6 +1,7 @@
-"""Limit what a request can do for its caller: which resource types it can load, and until when it can write.
+"""Restrict a request to its caller's rights: which resource types it can load, and until when it can write.
 
-The limits are in the catalogue and the database that each request gets, so no handler or command can forget them.
+The restrictions are built into the type catalog and the store that each request gets, so no handler or command can
+forget them.
 """
 
 from __future__ import annotations
@@ -26,13 +27,14 @@ from quorate.ports.store import Store
 def context_for(caller: Caller, context: Context) -> Context:
     """Return the context for one request.
 
-    It writes only while the caller has access. Below administrator, it knows only installed and used types.
+    It writes only while the caller has access. For non-administrators, it finds only types that are installed or in
+    use.
     """
     return cast("Context", _LimitedContext(context, caller))
 
 
 class _LimitedContext:
-    """Is the same as another context, except for its catalogue and its database."""
+    """A proxy for a `Context`, with a restricted type catalog and store."""
 
     def __init__(self, context: Context, caller: Caller) -> None:
         self._context = context
@@ -46,11 +48,10 @@ class _LimitedContext:
 
 
 class _KnownTypes:
-    """Finds only the types that root has installed, or that an administrator has given to a resource.
+    """A type catalog with only the types that root has installed, or that a resource already uses.
 
-    To find the type `module:Class`, root imports the module. Only an administrator may cause that (decision 0223).
-
-    It reads each list at most once, because one request can contain thousands of names.
+    Looking up the type `module:Class` imports the module as root. Only an administrator may trigger that (decision
+    0223). Each list is read at most once, because one request can contain thousands of names.
     """
 
     def __init__(self, context: Context) -> None:
@@ -70,7 +71,7 @@ class _KnownTypes:
         return "only an administrator can make a node run code"
 
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
-        """Return None. An agent that judges values runs as root, so it gets only those of an administrator."""
+        """Return None. An agent validates values as root, so it is only given an administrator's input."""
         del type_name, name, values
         return None
 
@@ -81,7 +82,7 @@ class _KnownTypes:
         return tuple(name for name in self._installed if text.casefold() in name.casefold())
 
     def _known_name(self, type_name: str) -> str:
-        """Return the name under which a type is used or installed, or an empty text."""
+        """Return the name under which a type is used or installed, or ""."""
         if type_name in self._used or type_name.replace(AGENT_TYPES, "ocf:", 1) in self._installed:
             return type_name
         built_in = type_name.casefold().replace(" ", "_")  # WSFC has names such as `IP Address`
@@ -89,7 +90,7 @@ class _KnownTypes:
 
     @functools.cached_property
     def _used(self) -> frozenset[str]:
-        # The tuple is made in one step, so a thread can read it while the event loop changes the replica.
+        # tuple() copies atomically, so a thread can read this while the event loop changes the cache.
         return frozenset(known.record.type for known in tuple(self._context.view.resources.values()))
 
     @functools.cached_property
@@ -102,16 +103,16 @@ class _KnownTypes:
 
 
 class _CallerStore:
-    """The cluster database for one request. It writes only while the caller has access (decision 0224).
+    """The store for one request. It writes only while the caller has access (decision 0224).
 
-    A request can be under way while its caller is revoked. So each of its transactions is guarded by the record of the
+    A caller can be revoked while its request is in progress, so each transaction is guarded by the record of the
     caller's credential.
     """
 
     def __init__(self, context: Context, caller: Caller) -> None:
         self._context, self._caller = context, caller
         self._unanswered: tuple[Guard, ...] = ()
-        """The guard of the last transaction, if that got no answer."""
+        """The guard of the last transaction, if that got no response."""
 
     async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
         """See `Store.read`."""
@@ -122,11 +123,11 @@ class _CallerStore:
         return self._context.store.watch(prefix, after_revision=after_revision)
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
-        """See `Store.commit`. Raises Refused if the replica shows that the caller has no access any more.
+        """See `Store.commit`. Raises Refused if the cache shows that the caller has lost access.
 
-        If the replica does not show that yet, the transaction fails like one that collides with another change.
+        If the cache does not show that yet, the transaction fails like any other conflict.
         """
-        # A transaction without an answer is sent again as it was: a refusal would deny that it may have been executed.
+        # Resend an unacknowledged transaction unchanged: it may have been committed, so a refusal could be wrong.
         own = self._unanswered = self._unanswered or await self._access_guard()
         committed = await self._context.store.commit((*guards, *own), writes, timeout_s=timeout_s)
         self._unanswered = ()
@@ -135,7 +136,7 @@ class _CallerStore:
     async def _access_guard(self) -> tuple[Guard, ...]:
         context, credential = self._context, self._caller.credential
         found = valid_credentials(context.view, context.wall_time_s()).get(credential)
-        if found is None and self._caller.is_forwarded:  # the node that has forwarded it can have a newer replica
+        if found is None and self._caller.is_forwarded:  # the forwarding node may have a newer cache
             await wait_for_replica(context, (await read_store(context, (keys.SCHEMA,))).position.revision)
             found = valid_credentials(context.view, context.wall_time_s()).get(credential)
         if found is None:

@@ -1,9 +1,9 @@
-"""Defines a change of the cluster database as a value: its guards, its writes and its answer.
+"""A store transaction as a value: its guards, its writes and its result.
 
-A command is a pure function. A command turns the replica, the typed input and a `ChangeContext` into a `Change`, or
-raises Refused with every problem that it finds. `control.execution.executor` writes the change to the database. If
-another change was written meanwhile, the executor runs the command again with a newer replica. Therefore a command must
-not create new ids itself: the `ChangeContext` contains them.
+A command is a pure function. It turns the cache, its typed input and a `ChangeContext` into a `Change`, or raises
+Refused with every problem that it finds. `control.execution.executor` commits the transaction. On a conflict, the
+executor runs the command again on a newer cache. So a command must not generate ids itself: the `ChangeContext`
+provides them.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ A = TypeVar("A", bound=Value)
 
 
 class ChangeContext(LocalValue):
-    """Gives a command the author, reason and time of the change, and the new ids that the change may use."""
+    """The author, reason and time of a change, and the new ids that its command may use."""
 
     author: str
     reason: str
     at: str
-    """The wall time of the change as text, for people."""
+    """The wall-clock time of the change, as human-readable text."""
     at_s: float
     id: str
     """A new UUID for the one object or request that the change creates."""
@@ -43,9 +43,9 @@ class ChangeContext(LocalValue):
 
 
 class Change(LocalValue, Generic[A]):
-    """The writes of a command, which are made together if all guards are met.
+    """The writes of a command, committed atomically if all guards hold.
 
-    `answer` is what the caller of the command gets.
+    `answer` is returned to the command's caller.
     """
 
     guards: tuple[Guard, ...]
@@ -54,14 +54,14 @@ class Change(LocalValue, Generic[A]):
 
 
 class ChangeResult(Value, frozen=True, kw_only=True):
-    """Answers a command with the id and the name of the object that was changed."""
+    """The result of a command: the id and name of the object that was changed."""
 
     id: str
     name: str
     changed: bool = True
     """False if the object was in the requested state already, so that the command wrote nothing."""
     operation: str = ""
-    """The id of the move or drain that the change has begun."""
+    """The id of the move or drain that the change started."""
     left: int = 0
     """The node that the group leaves, if the change moves a group."""
     warnings: tuple[Problem, ...] = ()
@@ -80,14 +80,14 @@ def delete(key: str) -> Delete:
 
 
 def no_change(answer: A) -> Change[A]:
-    """Return a change without writes, for an object that is in the requested state already."""
+    """Return an empty transaction, for an object that is already in the requested state."""
     return Change((), (), answer)
 
 
 def audited(
     change: Change[ChangeResult], change_context: ChangeContext, verb: str, kind: str, detail: str = ""
 ) -> Change[ChangeResult]:
-    """Return the change with an audit record about the object that the answer names."""
+    """Return the transaction with an audit record about the object named in its result."""
     done = change.answer
     return with_audit_record(
         change,
@@ -115,10 +115,10 @@ def with_audit_record(
     left: int = 0,
     objects: tuple[str, ...] = (),
 ) -> Change[A]:
-    """Return the change with its audit record.
+    """Return the transaction with its audit record.
 
-    A guard requires that the key of the audit record is absent. So the database executes the transaction at most once,
-    however often it is sent. If the audit record exists, the transaction was executed.
+    A guard requires the audit record's key to be absent, so the transaction is applied at most once, however often it
+    is sent. If the audit record exists, the transaction was committed.
     """
     key = keys.AUDIT + change_context.audit_id
     record = AuditRecord(

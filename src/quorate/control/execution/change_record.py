@@ -1,9 +1,8 @@
-"""Record the former and new values of every changed specification, in the same transaction (decision 0072).
+"""Record the old and new values of every changed spec, in the same transaction (decision 0072).
 
-The id of a change is the id of its audit record. `with_former_values` compares every specification that a change writes
-with the replica. The differences are written into one record beside the audit record. If the command did not guard a
-changed key itself, `with_former_values` adds a guard. So the recorded former value is exactly the value that this
-change replaced.
+The id of a change is the id of its audit record. `with_former_values` compares every spec that a transaction writes
+with the cache, and stores the differences in one record beside the audit record. It also guards every changed key that
+the command did not guard itself. So the recorded old value is exactly the one that was replaced.
 """
 
 from __future__ import annotations
@@ -29,13 +28,13 @@ DETAIL_LENGTH: Final = 300
 
 
 def audit_id(change: Change[A]) -> str:
-    """Return the id of a change. Return an empty text if the change has no audit record."""
+    """Return the id of a change, or "" if the transaction has no audit record."""
     found = (g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT))
     return next(found, "").removeprefix(keys.AUDIT)
 
 
 def with_former_values(view: ClusterView, change: Change[A]) -> Change[A]:
-    """Return the change with one more record: the former and new values of the specifications that it changes."""
+    """Return the transaction with one more record: the old and new values of the specs that it changes."""
     own = audit_id(change)
     if not own:
         return change
@@ -65,7 +64,7 @@ def with_former_values(view: ClusterView, change: Change[A]) -> Change[A]:
 
 
 def _with_values(view: ClusterView, write: Write, edits: Iterable[Edit]) -> Write:
-    """Return the write of an audit record with the new values, if it is about settings and does not name them."""
+    """Put the new values into the detail of an audit record, if it is about settings and has no detail yet."""
     assert isinstance(write, Put), write
     record = decode(write.value, AuditRecord, write.key)
     if record.detail or record.verb not in {"set", "change", "set-dependency"}:

@@ -1,6 +1,6 @@
-"""Warn if a change stores a password in an ordinary value, which every viewer can read.
+"""Warn if a change stores a password as plaintext in an ordinary value, which every viewer can read.
 
-Every change passes this check, whichever command has made it, and whichever kind of object it changes.
+Every transaction passes through this check, whatever its command and kind of object.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ A = TypeVar("A", bound=Value)
 
 
 def with_clear_secret_warnings(view: ClusterView, change: Change[A]) -> Change[A]:
-    """Return the change with a warning for each new value that seems to contain a secret."""
+    """Return the transaction with a warning for each new value that seems to contain a secret."""
     answer = change.answer
     if not isinstance(answer, ChangeResult):
         return change

@@ -1,6 +1,6 @@
-"""Combine several commands into one transaction. Each command sees what the commands before it have written.
+"""Combine several commands into one transaction. Each command sees the writes of the earlier ones.
 
-The combined change has no audit record. The caller must add an audit record.
+The combined transaction has no audit record. The caller must add one.
 """
 
 from __future__ import annotations
@@ -18,23 +18,22 @@ STALE_CHECK = "health_check_names_old_value"
 
 
 class CombinedChange(MutableState):
-    """Collects the changes of several commands. `view` shows the cluster as it will be after these commands."""
+    """Collects the transactions of several commands. `view` shows the cluster as it will be after them."""
 
     view: ClusterView
     owns_view: bool = False
-    """True if nobody else keeps `view`. Then no command needs its own copy, which is slow in a large cluster."""
+    """True if `view` is private and can be changed in place. Copying it for each command is slow in a large cluster."""
     guards: dict[str, Guard] = {}
     writes: dict[str, Write] = {}
     records: list[AuditRecord] = []
     """The audit record that each command would have written alone."""
     former_resources: dict[str, ResourceSpec] = {}
-    """The resources as they were before a command that has warned of a health check."""
+    """The resources as they were before a command that warned about a stale health check."""
 
     def add(self, change: Change[ChangeResult]) -> None:
-        """Add the change of one more command.
+        """Add the transaction of one more command.
 
-        If an earlier command of this transaction wrote a key, guards on this key are left out, because they are always
-        met.
+        Guards on keys that an earlier command wrote are dropped, because they always hold.
         """
         for guard in change.guards:
             if guard.key not in self.writes and not guard.key.startswith(keys.AUDIT):
@@ -55,7 +54,7 @@ class CombinedChange(MutableState):
         self.view.execute(values)
 
     def change(self, answer: ChangeResult) -> Change[ChangeResult]:
-        """Return the combined change. Its answer does not warn of a health check that a later command has corrected."""
+        """Return the combined transaction, without warnings about health checks that a later command has fixed."""
         stale = {
             one.what
             for before in self.former_resources.values()

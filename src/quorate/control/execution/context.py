@@ -1,6 +1,6 @@
-"""Defines what a command or query can read and use on its node.
+"""The interfaces through which commands and queries access their node.
 
-The service implements `Context`. Tests use a twin of `Context`.
+The daemon implements `Context`. Tests use a fake.
 """
 
 from __future__ import annotations
@@ -35,29 +35,29 @@ from quorate.wire.host_channel import ControlAnswer, Json
 
 
 class ReplicaChanges(Protocol):
-    """Lets callers wait for changes of the replica."""
+    """Lets callers wait for changes in the cache."""
 
     @property
     def closed(self) -> bool:
-        """Return True if no further change will come, because the service is stopping."""
+        """Return True if no more changes will come, because the daemon is stopping."""
 
     async def wait_for_change(self) -> None:
         """Wait for the next change."""
 
 
 class Context(ReadContext, Protocol):
-    """Gives commands and queries access to one node.
+    """The access that commands and queries have to one node.
 
-    Commands and queries get their data from the replica. Commands write their changes to the cluster database.
+    Both read from the cache. Commands write to the store.
     """
 
     @property
     def store(self) -> Store:
-        """Return the cluster database. All keys are relative to the cluster's prefix."""
+        """Return the store. All keys are relative to the cluster's prefix."""
 
     @property
     def changes(self) -> ReplicaChanges:
-        """Return the object that reports changes of the replica."""
+        """Return the notifier for changes in the cache."""
 
     @property
     def timings(self) -> Timings:
@@ -92,10 +92,7 @@ class Context(ReadContext, Protocol):
         """Return the lock that a request holds while it plans and commits a configuration file."""
 
     def caller_with_key(self, key: str) -> Caller:
-        """Return the node or person whose public key has this SHA-256 hash.
-
-        If no node or person has this key, return a caller without a role.
-        """
+        """Return the node or user whose public key has this SHA-256 hash, or else a caller without a role."""
 
     def report(self) -> Report | None:
         """Return the latest report of this node's sentinel, or None if the sentinel has not reported yet."""
@@ -105,45 +102,45 @@ class Context(ReadContext, Protocol):
 
     @property
     def measurements(self) -> Measurements:
-        """Return what this node has counted and measured since its service started."""
+        """Return the counters and measurements that this node has collected since its daemon started."""
 
     def leads(self) -> bool:
         """Return True if this node acts as coordinator."""
 
     async def check_storage(self, kind: StorageKind, path: str) -> tuple[Problem, ...]:
-        """Return every reason why this node cannot use a disk or folder as quorum storage.
+        """Return every reason why this node cannot use a disk or directory as quorum storage.
 
         The check does not disturb other users of the storage.
         """
 
     async def check_node(self, question: NodeQuestion) -> NodeAnswer | None:
-        """Ask a resource type if this node has what a new resource needs. Return None if there is no answer in time."""
+        """Run a resource type's preflight check for a new resource on this node. Return None on timeout."""
 
     async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
-        """Return the answer of a resource on this node to an operation that only its type has."""
+        """Send a type-specific operation to a resource on this node, and return the response."""
 
     def note(self, level: Literal["warning", "info", "trace"], event: str, **fields: object) -> None:
-        """Write a line into the log of this node."""
+        """Write an entry to this node's log."""
 
     async def describe_machine(self) -> MachineDescription:
-        """Return facts about the machine of this node, for people who look for a fault. They contain no secrets."""
+        """Return diagnostic information about this node's machine. It contains no secrets."""
 
     async def read_log(self, request: LogRequest) -> LogPart:
         """Return a part of a log of this node, without secrets. Raises Refused if there is no such log."""
 
     async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
-        """Return the newest lines that this node has about a resource, without secrets."""
+        """Return this node's most recent log lines about a resource, without secrets."""
 
     async def machine_facts(self, wait_s: float) -> MachineFacts:
-        """Return what this node knows about its machine. Wait at most `wait_s` for its database member."""
+        """Return what this node knows about its machine. Wait at most `wait_s` for its etcd member."""
 
     async def send_probes(self, plan: ProbePlan) -> SentProbes:
-        """Send packets to machines that want to join. Send none if the plan makes no sense."""
+        """Send probe packets to machines that want to join. Send none if the plan is invalid."""
 
     async def newest_witness_log(self, log: MemberLog, *, note: bool) -> MemberLog:
-        """Return the newest log position that this node knows of the witness host's database member.
+        """Return the newest Raft log position of the witness host's etcd member that this node knows.
 
-        `log` is the position that the witness host reports. With `note`, this node remembers it.
+        `log` is the position that the witness host reports. With `note`, this node records it.
         """
 
     @property
@@ -155,29 +152,29 @@ class Context(ReadContext, Protocol):
         """Return the port of the web console on this node, or 0 if it has none."""
 
     def wall_time(self) -> str:
-        """Return the present time as text for people and records: UTC in RFC 3339 format."""
+        """Return the current time in RFC 3339 format (UTC), for display and records."""
 
     def entropy(self, count_bytes: int) -> bytes:
-        """Return random bytes that nobody can predict."""
+        """Return cryptographically secure random bytes."""
 
     async def stop_node(self) -> None:
-        """Start the clean stop of this node. The function returns at once and does not wait for the end of the stop."""
+        """Start a clean shutdown of this node, and return without waiting for it."""
 
 
 class Signer(Protocol):
-    """Signs certificates with the keys of the certificate authorities. Every voter has these keys (design §8)."""
+    """Signs certificates with the CA keys. Every voter has these keys (design §8)."""
 
     def fingerprint(self) -> bytes:
-        """Return the SHA-256 hash of the node authority's certificate."""
+        """Return the SHA-256 hash of the node CA's certificate."""
 
     def node_authority(self) -> str:
-        """Return the certificates of the node authority in PEM format, with which clients check the nodes."""
+        """Return the node CA's certificates in PEM format. Clients verify the nodes against them."""
 
     def request_key_hash(self, certificate_request: str) -> str | None:
-        """Return the hash of the public key in a certificate request, or None if the text is not such a request."""
+        """Return the hash of the public key in a CSR, or None if the text is not a CSR."""
 
     def belong_together(self, certificate: str, key: str) -> bool:
-        """Return True if a certificate and a private key can be read and belong together. Both are PEM."""
+        """Return True if a PEM certificate and a PEM private key can be parsed and match."""
 
     def shared_keys(self) -> NodeKeys:
         """Return the shared keys, which all nodes have."""
@@ -186,14 +183,11 @@ class Signer(Protocol):
         """Sign the certificates of a node, and add the files that a voter needs."""
 
     def user_certificate(self, certificate_request: str, name: str, expires_s: int) -> tuple[str, str]:
-        """Sign the certificate of a person.
-
-        Return this certificate and the certificate of the node authority, both in PEM format.
-        """
+        """Sign a user's certificate. Return it and the node CA's certificate, both in PEM format."""
 
     def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyFact]:
         """Sign the certificate of a witness host.
 
-        Return this certificate and the certificates of the node authorities, both in PEM format. The third value tells
-        how far this node is in a replacement of the shared keys.
+        Return it and the certificates of the node CAs, both in PEM format, and this node's progress in rotating the
+        shared keys.
         """

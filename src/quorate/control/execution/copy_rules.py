@@ -1,4 +1,4 @@
-"""Refuse every change that would break a rule of groups with copies, whatever command has made it."""
+"""Refuse any transaction that would break a rule of cloned groups, whichever command built it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _STORED_ONCE = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.INTENT_GROUP)
 
 
 def copy_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalogue) -> list[Problem]:
-    """Return the problems with copies that these writes would add. Every change of a resource writes its group."""
+    """Return the clone-related problems that these writes would add. Every change of a resource writes its group."""
     wrong = [one.key for one in writes if AT in one.key and one.key.startswith(_STORED_ONCE)]
     assert not wrong, f"a copy has no records of its own: {wrong}"
     of_groups = [one for one in writes if one.key.startswith(keys.SPEC_GROUP)]
@@ -57,7 +57,7 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
 
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
-    """Yield a problem for each health check with which all copies would ask the one node that has an address."""
+    """Yield a problem for each health check with which all instances would probe the one node that has a virtual IP."""
     members = (spec for group in view.copied.values() for spec in view.resources_of.get(group.id, {}).values())
     for spec in (one for one in members if one.health_check):
         words = set(re.findall(r"\d+(?:\.\d+){3}|(?<=\[)[0-9a-fA-F:]+", spec.health_check))

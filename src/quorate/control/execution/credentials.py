@@ -1,6 +1,7 @@
-"""Name what gives a caller access: a password, a certificate or a node (decision 0224).
+"""Identify the credential that grants a caller access: a password, a certificate or a node (decision 0224).
 
-Requests, sessions, links and join tokens name such a credential. They count only while the database has its record.
+Requests, sessions, sign-in links and join tokens refer to a credential, and are valid only while the store has its
+record.
 """
 
 from __future__ import annotations
@@ -15,22 +16,22 @@ from quorate.model.users import UserCertificate
 
 
 def password_credential(password: Password) -> str:
-    """Return the credential of a password. Each new password has another one, because its hash has another salt."""
+    """Return the credential id of a password. It differs for each new password, because the hash has a new salt."""
     return f"password {hashlib.sha256(password.hash.encode()).hexdigest()}"
 
 
 def certificate_credential(key: str, certificate: UserCertificate) -> str:
-    """Return the credential of a person's certificate. `key` is the hash of its public key."""
+    """Return the credential id of a user's certificate. `key` is the hash of its public key."""
     return f"certificate {key} {certificate.role} {certificate.issued_at}"  # a renewal changes none of these
 
 
 def node_credential(node: int) -> str:
-    """Return the credential of a node, and of root on it. No other node ever gets this number."""
+    """Return the credential id of a node, and of root on it. Node numbers are never reused."""
     return f"node {node}"
 
 
 def valid_credentials(view: ClusterView, now_s: float) -> dict[str, Guard]:
-    """Return the credentials that give access now, each with the guard that its record has not changed."""
+    """Return the currently valid credentials, each with a guard that its record is unchanged."""
     users = ((key, known) for key, known in view.users.items() if known.record.expires_s > now_s)
     return {
         **{password_credential(one.record): guard(keys.PASSWORD + name, one) for name, one in view.passwords.items()},

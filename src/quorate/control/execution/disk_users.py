@@ -1,6 +1,6 @@
-"""Refuse the name of a disk that a resource or the quorum has already.
+"""Refuse a disk that a resource or the quorum already uses under the same name.
 
-Other names of the same disk are found only by a node that sees the disk (`node.tasks.disk_claims`).
+Only a node that sees the disk can detect other names for it (`node.tasks.disk_claims`).
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def new_disk_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem for each disk that a resource gets with this specification, and that has a user already."""
+    """Return a problem for each disk that this spec newly gives to a resource, and that is already in use."""
     present, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
     for name, disk in _disks(types, spec).items():
         if present is None or present.record.properties.get(name) != disk:
@@ -26,7 +26,7 @@ def new_disk_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpe
 
 
 def disk_user_problems(view: ClusterView, types: TypeCatalogue, disk: str, where: str) -> list[Problem]:
-    """Return a problem for each resource that has a disk of this name."""
+    """Return a problem for each resource that uses a disk of this name."""
     return [
         error("disk_of_resource", where=where, disk=disk, resource=view.full_name(other.record))
         for other in view.stored_resources.values()

@@ -1,7 +1,7 @@
-"""Write a change to the database. If another change was written meanwhile, try again with a newer replica.
+"""Commit a command's transaction to the store. On a conflict, retry with a newer cache.
 
-Every change has an audit record whose key must be absent. So the database executes a transaction only once, even if it
-is sent twice. If the outcome of a change is unknown, the transaction can therefore be sent again (design §4 rule 8).
+Every transaction has an audit record whose key must be absent, so it is applied only once even if it is sent twice. A
+transaction with an unknown outcome can therefore be resent (design §4 rule 8).
 """
 
 from __future__ import annotations
@@ -30,38 +30,34 @@ Command = Callable[[ClusterView, ChangeContext], Change[A]]
 CommandWithSnapshot = Callable[[ClusterView, Snapshot, ChangeContext], Change[A]]
 
 MAX_ATTEMPTS: Final = 100
-"""The number of collisions with other changes after which `execute` gives up.
-
-Each collision means that another change succeeded first.
-"""
+"""The number of conflicts after which `execute` gives up. Each means that another change won the race."""
 
 CATCH_UP_LIMIT_S: Final = 5.0
-"""The longest time in which the replica must receive the other change that collided with ours."""
+"""The timeout for the cache to catch up with a conflicting change."""
 
 SETTLE_LIMIT_S: Final = 5.0
-"""The longest time for which `execute` tries to find out if a change was made."""
+"""The timeout for finding out whether a transaction was committed."""
 
 ABSENCE_LIMIT_S: Final = 2.0
-"""How long a change waits for a database that does not answer, before it is refused.
+"""How long a change is retried while the store is unavailable, before it is refused.
 
-A healthy cluster has such moments: an election, or the restart of one of two voters for new keys.
-"""
+This also happens in a healthy cluster: during a leader election, or while one of two voters restarts for new keys."""
 
 ABSENCE_PAUSE_S: Final = 0.05
-"""The pause between two attempts. Nothing reports when the database can be reached again."""
+"""The delay between retries. Nothing signals when the store is available again."""
 
 
 class StartedChange(LocalValue, Generic[A]):
-    """A change that was written to the database. Replicas older than `revision` do not show this change."""
+    """A change that was committed to the store. Caches older than `revision` do not show it."""
 
     answer: A
     revision: int
     existed: bool = False
-    """True if the database already had the audit record of this change, so that nothing was written now."""
+    """True if the store already had this change's audit record, so that nothing was written this time."""
 
 
 class TemporarilyRefused(Exception):
-    """Raised if nothing was changed, although the request is correct. The same request may succeed later."""
+    """Raised if a valid request changed nothing. The same request may succeed later."""
 
     def __init__(self, refused: Refused) -> None:
         super().__init__(str(refused))
@@ -69,7 +65,7 @@ class TemporarilyRefused(Exception):
 
 
 class ChangeOutcomeUnknown(Exception):
-    """Raised if it is not known whether a change was made, or will still be made."""
+    """Raised if it is unknown whether a change was committed, or still will be."""
 
     def __init__(self, refused: Refused) -> None:
         super().__init__(str(refused))
@@ -77,10 +73,10 @@ class ChangeOutcomeUnknown(Exception):
 
 
 class PreviewOnly(Exception):
-    """Raised instead of making a change if the caller asked for a preview.
+    """Raised instead of committing if the caller requested a preview.
 
-    `changed_view` is a copy of the replica that shows the cluster as it would be after the change. `has_changes` is
-    False if the command would change nothing.
+    `changed_view` is a copy of the cache that shows the cluster as it would be after the change. `has_changes` is False
+    if the command would change nothing.
     """
 
     def __init__(self, answer: Value, changed_view: ClusterView, *, has_changes: bool) -> None:
@@ -91,16 +87,16 @@ class PreviewOnly(Exception):
 
 
 def changed_view(view: ClusterView, change: Change[A]) -> ClusterView:
-    """Return a copy of the replica that shows the cluster as it will be after the change."""
+    """Return a copy of the cache with the transaction's writes applied."""
     return view.copy_with_writes(
         (write.key, write.value if isinstance(write, Put) else None) for write in change.writes
     )
 
 
 def in_order(view: ClusterView, change: Change[A]) -> Change[A]:
-    """Let a change of specifications fail if any other one came after `view`, on which it was decided.
+    """Serialize spec changes: add a guard that fails if any spec has changed since `view`.
 
-    Rules such as "no two databases have one directory" depend on objects that a change does not write.
+    Rules such as "no two databases share a directory" depend on objects that the transaction does not write.
     """
     written = {write.key for write in change.writes}
     if keys.LAST_SPECIFIED in written or not any(key.startswith(keys.SPEC) for key in written):
@@ -128,16 +124,16 @@ def new_change_context(
 
 
 async def execute(context: Context, command: Command[A], change_context: ChangeContext) -> A:
-    """Write the change of a command to the database, and return the answer of the command.
+    """Run a command, commit its transaction, and return its result.
 
-    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises PreviewOnly if the `ChangeContext` asks for a
+    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises PreviewOnly if the `ChangeContext` requests a
     preview.
     """
     return (await start_change(context, command, change_context)).answer
 
 
 async def start_change(context: Context, command: Command[A], change_context: ChangeContext) -> StartedChange[A]:
-    """Write a change whose effects the caller will wait for. Raises the same errors as `execute`."""
+    """Like `execute`, but also return the revision, so that the caller can wait for the effects."""
 
     def without_snapshot(view: ClusterView, snapshot: Snapshot, change_context: ChangeContext) -> Change[A]:
         del snapshot
@@ -149,7 +145,7 @@ async def start_change(context: Context, command: Command[A], change_context: Ch
 async def execute_with_snapshot(
     context: Context, read_keys: tuple[str, ...], command: CommandWithSnapshot[A], change_context: ChangeContext
 ) -> A:
-    """Make a change that depends on keys which the replica does not contain.
+    """Execute a command that needs keys which are not cached.
 
     Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown.
     """
@@ -178,7 +174,7 @@ async def _execute(
         if not change.writes:
             revision = context.view.position.revision
             if not is_current:
-                # The replica can be outdated, for example without a majority. Then the requested state can have ended.
+                # The cache may be stale, for example without quorum, so the requested state may no longer hold.
                 newest = (await read_store(context, (keys.SCHEMA,))).position.revision
                 is_current = True
                 if newest > revision:
@@ -190,7 +186,7 @@ async def _execute(
         committed = await _commit(context, change)
         existed = _was_already_written(committed, change)
         if committed.succeeded or existed:
-            # The caller's next read comes from the replica, and the replica should show what was just written.
+            # Read-your-writes: the caller's next read comes from the cache.
             await wait_for_replica(context, committed.position.revision, is_required=False)
             return StartedChange(change.answer, committed.position.revision, existed)
         await wait_for_replica(context, committed.position.revision)
@@ -198,16 +194,17 @@ async def _execute(
 
 
 def with_damaged_revisions(view: ClusterView, guards: Iterable[Guard]) -> tuple[Guard, ...]:
-    """Return guards that let a change replace damaged records.
+    """Return guards that let a transaction overwrite corrupt records.
 
-    The view has no damaged record, or only its last readable version. So the guards of a command would never be met.
+    The cache has no version of a corrupt record, or only the last readable one, so the command's own guards would never
+    hold.
     """
     revisions = ((g, view.damaged_revision(g.key)) for g in guards)
     return tuple(g if revision is None else Unchanged(g.key, revision) for g, revision in revisions)
 
 
 def _was_already_written(committed: Committed, change: Change[A]) -> bool:
-    """Return True if an earlier attempt to send this change was executed, because its audit record exists."""
+    """Return True if an earlier attempt committed this transaction, because its audit record exists."""
     audit = {g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)}
     return any(item.key in audit for item in committed.current)
 
@@ -215,9 +212,9 @@ def _was_already_written(committed: Committed, change: Change[A]) -> bool:
 async def read_store(
     context: Context, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
 ) -> Snapshot:
-    """Read keys and whole prefixes from the database. Raise TemporarilyRefused if this is not possible now.
+    """Read keys and prefixes from the store. Raise TemporarilyRefused if it is unavailable.
 
-    `timeout_s` is the limit of one attempt. Most changes begin with a read, so it also waits for `ABSENCE_LIMIT_S`.
+    `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for `ABSENCE_LIMIT_S`.
     """
     now = asyncio.get_running_loop().time
     refuses_at_s = now() + ABSENCE_LIMIT_S
@@ -231,12 +228,12 @@ async def read_store(
 
 
 def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRefused:
-    """Return the error that a caller gets if the database could not be read."""
+    """Return the error that a caller gets if the store could not be read."""
     return TemporarilyRefused(_alarm(problem) if isinstance(problem, StoreAlarm) else _unavailable())
 
 
 async def _commit(context: Context, change: Change[A]) -> Committed:
-    """Send the transaction to the database until its outcome is known."""
+    """Send the transaction to the store, and retry until its outcome is known."""
     now = asyncio.get_running_loop().time
     unknown, refuses_at_s = False, now() + ABSENCE_LIMIT_S
     try:
@@ -245,7 +242,7 @@ async def _commit(context: Context, change: Change[A]) -> Committed:
                 try:
                     return await context.store.commit(change.guards, change.writes)
                 except OutcomeUnknown:
-                    unknown = True  # the transaction is executed at most once, so it is safe to send it again
+                    unknown = True  # the transaction is applied at most once, so resending is safe
                 except StoreUnavailable as problem:
                     if not unknown and now() >= refuses_at_s:
                         raise TemporarilyRefused(_unavailable()) from problem
@@ -253,7 +250,7 @@ async def _commit(context: Context, change: Change[A]) -> Committed:
     except TimeoutError as problem:
         raise ChangeOutcomeUnknown(_outcome_unknown()) from problem
     except StoreAlarm as problem:
-        # etcd executes the write that fills its quota, and still answers with the alarm.
+        # etcd applies the write that exceeds its quota, but still responds with the alarm.
         executed = await _find_written(context, change)
         if executed is not None:
             return executed
@@ -265,10 +262,7 @@ async def _commit(context: Context, change: Change[A]) -> Committed:
 
 
 async def _find_written(context: Context, change: Change[A]) -> Committed | None:
-    """Return the missing answer of the database to this change, or None if the change was not executed.
-
-    The change was executed if its audit record exists.
-    """
+    """Return the commit result if the transaction's audit record exists, otherwise None."""
     audit = [g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)]
     try:
         snapshot = await context.store.read(keys=audit)
@@ -278,9 +272,9 @@ async def _find_written(context: Context, change: Change[A]) -> Committed | None
 
 
 async def wait_for_replica(context: Context, revision: int, *, is_required: bool = True) -> None:
-    """Wait until the replica has this revision.
+    """Wait until the cache has reached this revision.
 
-    If this takes too long, raise TemporarilyRefused, or return if `is_required` is false.
+    On timeout, raise TemporarilyRefused, or return if `is_required` is false.
     """
     try:
         async with asyncio.timeout(CATCH_UP_LIMIT_S):

@@ -1,4 +1,4 @@
-"""Tell the states of groups and resources, as their owners report them, to commands and queries."""
+"""The states of groups and resources, as their owners report them, for commands and queries."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ _MOST_ACTIVE_FIRST = ("unable_to_stop", "online", "starting", "stopping", "faile
 
 
 def most_active(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
-    """Return the resource of the copy that stands for all copies: one that runs, if there is one.
+    """Return the resource of the clone instance that represents all instances, preferably a running one.
 
-    Return the resource itself if its group has no copies.
+    Return the resource itself if its group is not cloned.
     """
     nodes = sorted(view.copies.get(resource.group, ()))
     copies = [known.record for node in nodes if (known := view.resources.get(copy_id(resource.id, node)))]
@@ -48,7 +48,7 @@ def assignment_of(view: ClusterView, group: str) -> Assignment | None:
 
 
 def resource_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
-    """Return the last report on a resource by the owner in its present incarnation.
+    """Return the last status of a resource that its owner reported in its current incarnation.
 
     Without such a report, the resource counts as offline (rule 14).
     """
@@ -59,10 +59,10 @@ def resource_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
 
 
 def last_report(view: ClusterView, group: str) -> GroupFact | None:
-    """Return the owner's last report on the group in its present incarnation, even under a former assignment.
+    """Return the owner's last report on the group in its current incarnation, even under an older assignment.
 
-    Decisions use only reports under the present assignment (`ClusterView.fact`). For people, the last report is better.
-    For example, a group that must leave its node is still in the state that its owner reported a moment ago.
+    Decisions use only reports under the current assignment (`ClusterView.fact`). For display, the last report is
+    better: a group that must leave its node is still in the state that its owner reported a moment ago.
     """
     assignment = assignment_of(view, group)
     known = view.facts.get((assignment.owner, group)) if assignment is not None else None
@@ -72,10 +72,10 @@ def last_report(view: ClusterView, group: str) -> GroupFact | None:
 
 
 def is_acknowledged(view: ClusterView, group: str) -> bool:
-    """Return True if the owner knows the present intent of the group, and has reported on the group since then.
+    """Return True if the owner has seen the group's current intent, and has reported on the group since.
 
-    Without this check, a group could look offline although it has just been told to come online and then to go offline.
-    Return True also if the group has no living owner, because nobody has to acknowledge the intent then.
+    Without this check, a group that was just started and then stopped could look offline too early. Also return True if
+    the group has no live owner, because then nobody has to acknowledge the intent.
     """
     if copies := view.copies.get(group):
         return all(is_acknowledged(view, copy) for copy in copies.values())
@@ -90,9 +90,9 @@ def is_acknowledged(view: ClusterView, group: str) -> bool:
 
 
 def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
-    """Return the state of a resource for people.
+    """Return the status of a resource for display.
 
-    People see the state that the owner last reported, unless the owner's incarnation is over (rule 14).
+    This is what the owner last reported, unless the owner's incarnation is over (rule 14).
     """
     resource = most_active(view, resource) if view.copies.get(resource.group) else resource
     assignment = assignment_of(view, resource.group)
@@ -115,17 +115,16 @@ def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
 
 
 def state_of_resource(view: ClusterView, resource: ResourceSpec) -> ShownResourceState:
-    """Return the state of a resource for people."""
+    """Return the state of a resource for display."""
     state = shown_state(shown_fact(view, resource).working_state)
     return "suspended" if resource.group in view.suspended_groups and state not in {"offline", "failed"} else state
 
 
 def state_of(view: ClusterView, group: str) -> GroupState:
-    """Return the state of a group, which follows from the states of its resources.
+    """Return the state of a group, derived from the states of its resources.
 
-    A group without resources is offline. Resources that are not critical and could not start are ignored. If the
-    cluster does not start the group although it should be online, the group is on hold. A group with copies is online
-    as long as one copy is.
+    A group without resources is offline. Non-critical resources that could not start are ignored. A group that should
+    be online, but that the cluster does not start, is on hold. A cloned group is online as long as one instance is.
     """
     if view.copies.get(group) or (group in view.groups and view.groups[group].record.has_copies):
         present = {state_of(view, copy) for copy in view.copies.get(group, {}).values()}
@@ -148,7 +147,7 @@ def state_of(view: ClusterView, group: str) -> GroupState:
 
 
 def is_failure_ignored(view: ClusterView, resource: ResourceSpec) -> bool:
-    """Return True if the group runs on although this resource has failed.
+    """Return True if the group keeps running although this resource has failed.
 
     Such a resource should be online, is not critical, and has no restarts left on its owner.
     """

@@ -1,6 +1,6 @@
-"""Return a long list in parts: a client asks for each part after the last object of the part before.
+"""Cursor-based pagination: a client requests each page after the last object of the previous one.
 
-The parts stay right if objects are created or deleted meanwhile, because no part begins at a certain number.
+Pages stay correct if objects are created or deleted meanwhile, because they do not depend on offsets.
 """
 
 from __future__ import annotations
@@ -11,16 +11,16 @@ from typing import Final
 from quorate.model.base import LocalValue
 
 MAX_LIMIT: Final = 10_000
-"""The largest number of objects that a client can ask for with a limit."""
+"""The maximum page size that a client can request."""
 
 
 class ListPart(LocalValue):
-    """Says which part of a list a client wants. Without any field, the client wants the whole list."""
+    """The filter, cursor and page size of a list request. The defaults select the whole list."""
 
     text: str = ""
-    """The list has only objects whose names contain this text. Upper and lower case do not matter."""
+    """Include only objects whose names contain this text (case-insensitive)."""
     after: str = ""
-    """The last object that the client has."""
+    """The cursor: the last object that the client has received."""
     limit: int | None = None
 
 
@@ -28,9 +28,9 @@ WHOLE_LIST: Final = ListPart()
 
 
 def choose_by_name(names: Mapping[str, str], part: ListPart) -> tuple[list[str], int]:
-    """Return the ids of the objects in this part, sorted by name, and the number of objects in the whole list.
+    """Return the ids of the objects on this page, sorted by name, and the total number of matches.
 
-    `names` has the name of each object by its id. `part.after` can be a name or an id. The object may be deleted.
+    `names` maps ids to names. `part.after` can be a name or an id, and that object may have been deleted.
     """
     wanted, after = part.text.casefold(), names.get(part.after, part.after).casefold()
     found = sorted((folded, own) for own, name in names.items() if wanted in (folded := name.casefold()))

@@ -1,8 +1,7 @@
-"""Find objects by the names that people use, and describe the problem if there is no such object.
+"""Look up objects by name or id, and report a problem if there is no such object.
 
-Upper and lower case do not matter in names. People can use ids instead of names. If an object is not found, each
-function adds a problem to the caller's list and returns None. So a command can go on and find all other problems. A
-command that cannot go on uses `require`.
+Names are case-insensitive. If an object is not found, each function appends a problem to the caller's list and returns
+None, so that a command can continue and find all other problems. A command that cannot continue uses `require`.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ T = TypeVar("T")
 
 
 def require(find: Callable[[ClusterView, str, list[Problem]], T | None], view: ClusterView, name: str) -> T:
-    """Return what `find`, a function of this module, finds by this name. Raises Refused if there is no such object."""
+    """Look up a name with `find`, a function of this module. Raises Refused if there is no such object."""
     problems: list[Problem] = []
     found = find(view, name, problems)
     if found is None:
@@ -37,7 +36,7 @@ def require(find: Callable[[ClusterView, str, list[Problem]], T | None], view: C
 
 
 def find_group(view: ClusterView, name: str, problems: list[Problem], where: str = "group") -> GroupSpec | None:
-    """Return the stored group with this name or id. A copy is refused, because it has no records of its own."""
+    """Return the stored group with this name or id. A clone instance is refused: it has no records of its own."""
     found = view.stored_groups.get(name)
     spec = found.record if found else view.find(view.stored_groups, name)
     if spec is None and (copy := named_copy(view, name)) is not None:
@@ -51,7 +50,7 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
 
 
 def named_copy(view: ClusterView, name: str) -> tuple[GroupSpec, NodeSpec] | None:
-    """Return the group and the node for a name such as `proxy@node2`, also if this copy does not run."""
+    """Return the group and the node for an instance name such as `proxy@node2`, even if it is not running."""
     own, at, node_part = name.partition(AT)
     group = find_group(view, own, []) if at else None
     node = find_node(view, node_part, []) if group is not None and group.has_copies else None
@@ -59,7 +58,7 @@ def named_copy(view: ClusterView, name: str) -> tuple[GroupSpec, NodeSpec] | Non
 
 
 def find_group_or_copy(view: ClusterView, name: str, problems: list[Problem]) -> GroupSpec | None:
-    """Return the group or the copy with this name or id."""
+    """Return the group or clone instance with this name or id."""
     if (copy := named_copy(view, name)) is None:
         return find_group(view, name, problems)
     group, node = copy
@@ -69,7 +68,7 @@ def find_group_or_copy(view: ClusterView, name: str, problems: list[Problem]) ->
 
 
 def find_resource_or_copy(view: ClusterView, name: str, problems: list[Problem]) -> ResourceSpec | None:
-    """Return the resource with this name or id, also that of a copy, such as `proxy@node2/haproxy`."""
+    """Return the resource with this name or id, including that of an instance, such as `proxy@node2/haproxy`."""
     if known := view.resources.get(name):
         return known.record
     group_name, _, own = name.rpartition("/")
@@ -109,14 +108,11 @@ def find_resource(
 
 
 MAX_DIGITS: Final = 18
-"""The largest number of digits in a number that Quorate uses."""
+"""The maximum number of digits in any number that Quorate uses."""
 
 
 def whole_number(text: str) -> int | None:
-    """Return the number that the text contains.
-
-    Return None if the text is not a whole number, or longer than any number that Quorate uses.
-    """
+    """Parse a non-negative integer. Return None if the text is not one, or has more than `MAX_DIGITS` digits."""
     return int(text) if text.isascii() and text.isdigit() and len(text) <= MAX_DIGITS else None
 
 
@@ -145,7 +141,7 @@ def find_network(view: ClusterView, name: str, problems: list[Problem], where: s
 
 
 LAST: Final = "last"
-"""The word that people can use instead of an id for the newest incident."""
+"""The alias for the id of the newest incident."""
 
 
 def find_incident(
@@ -201,7 +197,7 @@ def find_each(
 ) -> list[T]:
     """Return the objects with these names. `find` looks up one name.
 
-    A request can contain very many unknown names. Therefore the search ends after the first ones.
+    A request can contain very many unknown names, so the lookup stops after `MAX_PROBLEMS` of them.
     """
     found, unknown = list[T](), list[Problem]()
     for rank, name in enumerate(names):
@@ -216,18 +212,18 @@ def find_each(
 
 
 def guard_group(view: ClusterView, group: str) -> Guard:
-    """Return the guard which requires that the group's specification has not changed.
+    """Return a guard that the group's spec is unchanged.
 
-    Commands that create, change or delete resources of a group use this guard, and write the group's specification
-    again. So only one command at a time can change the resources of a group. Without this guard, two commands together
-    could create a cycle of dependencies, or delete a group that still has resources.
+    Commands that create, change or delete a group's resources use this guard and rewrite the group's spec, which
+    serializes them. Otherwise two concurrent commands could create a dependency cycle, or delete a group that still has
+    resources.
     """
     known = view.groups.get(group)
     return guard(keys.SPEC_GROUP + stored_id(group), known)
 
 
 def guard_intent(view: ClusterView, group: str) -> Guard:
-    """Return the guard which requires that the group's intent has not changed."""
+    """Return a guard that the group's intent is unchanged."""
     known = view.intents.get(group)
     return guard(keys.INTENT_GROUP + stored_id(group), known)
 

@@ -1,6 +1,6 @@
-"""Check the names of nodes, groups, resources and networks, and describe what is wrong with a name (design §5).
+"""Validate the names of nodes, groups, resources and networks, and build name-related problems (design §5).
 
-Upper and lower case do not matter when names are compared (I-13).
+Names are compared case-insensitively (I-13).
 """
 
 from __future__ import annotations
@@ -19,17 +19,14 @@ from quorate.model.resources.units import unit_of
 from quorate.model.shown_text import readable
 
 NAME_LIMIT: Final = 63
-"""The largest number of characters in a name. Labels of host names have the same limit."""
+"""The maximum length of a name. DNS labels have the same limit."""
 
 _FORM: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9 ._-]*[A-Za-z0-9])?")
 _HOST_FORM: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?")
 
 
 def name_problems(name: str, where: str, *, host: bool = False) -> list[Problem]:
-    """Return the problems with the characters and the length of a name.
-
-    With `host`, the name must be a valid label of a host name.
-    """
+    """Validate the characters and length of a name. With `host`, it must be a valid host name label."""
     form = _HOST_FORM if host else _FORM
     if form.fullmatch(name) and len(name) <= NAME_LIMIT:
         return []
@@ -38,10 +35,7 @@ def name_problems(name: str, where: str, *, host: bool = False) -> list[Problem]
 
 
 def unknown_name(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
-    """Return the problem that no object of this kind has this name.
-
-    The remedy in the problem suggests the most similar name that exists.
-    """
+    """Return the problem that no object of this kind has this name. It suggests the closest existing name."""
     names = sorted(known)
     similar, shown = similar_name(name, names), _first_of(names)
     return error("name_unknown", where=where, similar=similar, kind=readable(kind), name=quoted(name), known=shown)
@@ -57,9 +51,9 @@ def _first_of(names: list[str]) -> str:
 
 
 def unknown_input(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
-    """Return the problem that a request contains an unknown word of this kind, such as a role or a field.
+    """Return the problem that a request contains an unknown value of this kind, such as a role or a field.
 
-    The word is not the name of an object, so the request is wrong (status 422 of the API).
+    The value is not the name of an object, so the request is invalid (HTTP status 422).
     """
     names = sorted(known)
     shown = ", ".join(names) or "none"
@@ -89,10 +83,9 @@ def name_taken(kind: str, name: str, where: str) -> Problem:
 
 
 def name_keys(kind: str, own: str, former: str, wanted: str) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
-    """Return the guards and writes for the database key that keeps a name unique, when an object gets another name.
+    """Return the guards and writes that update the unique-name index when an object is renamed.
 
-    `own` is the id of the object. No guards and writes are needed if the old and the new name differ only in upper and
-    lower case.
+    `own` is the id of the object. None are needed if the names differ only in case.
     """
     old, new = keys.name(kind, former), keys.name(kind, wanted)
     return ((guard(new, None),), (Put(new, own.encode()), delete(old))) if old != new else ((), ())

@@ -1,4 +1,4 @@
-"""Translate the nodes in node values between the names that people use and the numbers that are stored."""
+"""Translate the keys of per-node property values between node names (shown) and node numbers (stored)."""
 
 from __future__ import annotations
 
@@ -12,26 +12,26 @@ from quorate.model.resources.properties import PropertyValue
 
 
 def named_key(view: ClusterView, key: str) -> str:
-    """Return `network@n2` for `network@2`. The number of a node that was removed stays."""
+    """Return `network@n2` for `network@2`. The number of a removed node is left as it is."""
     number = node_of(key)
     known = view.nodes.get(int(number)) if number.isdecimal() else None
     return key if known is None else f"{property_of(key)}{AT}{known.record.name}"
 
 
 def with_node_names(view: ClusterView, stored: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return stored properties as people see them."""
+    """Return stored properties with node names instead of node numbers in their keys."""
     return {named_key(view, key): value for key, value in stored.items()}
 
 
 def with_node_numbers(view: ClusterView, named: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return properties as they are stored. Values of unknown nodes are left out."""
+    """Return properties with node numbers instead of node names in their keys. Omit values for unknown nodes."""
     return with_nodes(named, lambda name: str(node.node) if (node := find_node(view, name, [])) else None)
 
 
 def with_known_nodes(
     view: ClusterView, given: Mapping[str, PropertyValue], problems: list[Problem]
 ) -> dict[str, PropertyValue]:
-    """Return given properties with the exact name of each node. Add a problem for each unknown node."""
+    """Return properties with the canonical name of each node in their keys. Add a problem for each unknown node."""
     made = dict[str, PropertyValue]()
     for key, value in given.items():
         where = f"properties.{key}"

@@ -1,8 +1,8 @@
-"""Defines what queries need of a node, and copies it for queries that run in a thread.
+"""The read-only interface that queries need of a node, and a frozen copy of it for queries in a thread.
 
-The replica changes only in the service's event loop. In a large cluster, a query about everything takes a second or
-two, and must not block this loop. Copying the replica takes a hundredth of that time. Therefore the event loop only
-copies the replica, and a thread executes the query on the copy.
+The cache changes only in the daemon's event loop. In a large cluster, a query about everything takes a second or two,
+and must not block this loop. Copying the cache is a hundred times faster. So the event loop only makes the copy, and a
+thread runs the query on it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ V = TypeVar("V")
 
 
 class ReadContext(Protocol):
-    """Gives queries access to the state of one node. Queries read from the node's replica."""
+    """The read-only access that queries have to one node and its cache."""
 
     @property
     def node(self) -> int:
@@ -31,24 +31,21 @@ class ReadContext(Protocol):
 
     @property
     def view(self) -> ClusterView:
-        """Return the replica of this node. Callers must not change the replica."""
+        """Return this node's cache. Callers must not modify it."""
 
     def replica_age_s(self) -> float:
-        """Return the number of seconds since the node last knew that its replica was complete."""
+        """Return the seconds since the node last knew that its cache was up to date."""
 
     def store_problems(self) -> tuple[Problem, ...]:
-        """Return the problems that members of the database report, for example a full disk or damaged data."""
+        """Return the problems that etcd members report, such as a full disk or corrupt data."""
 
     def votes_waiting(self) -> str:
-        """Return why the cluster does not make a necessary change of votes, as far as this node knows.
-
-        Return an empty text if no change of votes is waiting.
-        """
+        """Return why a necessary change of votes is blocked, as far as this node knows, or "" if none is."""
 
     def wall_time_s(self) -> float:
-        """Return the present time in seconds since 1970.
+        """Return the current Unix time in seconds.
 
-        Use this time for ids and for the expiry of tokens, but never to decide about authority.
+        Use it for ids and for the expiry of tokens, but never to decide about authority.
         """
 
     def processes(self) -> Mapping[str, int]:
@@ -64,18 +61,12 @@ class TypedReadContext(ReadContext, Protocol):
 
 
 async def run_in_thread(query: Callable[[ReadContext], V], context: ReadContext) -> V:
-    """Run `query` in a thread, on a copy of the node's present state.
-
-    Return the result of the query, and raise its errors.
-    """
+    """Run `query` in a thread, on a copy of the node's current state. Return its result or raise its error."""
     return await in_thread(query, copy_context(context))
 
 
 def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> TypedReadContext:
-    """Return a copy of the node's present state that does not change.
-
-    Call this function only in the service's event loop.
-    """
+    """Return a frozen copy of the node's current state. Call this only in the daemon's event loop."""
     return ContextCopy(
         node=context.node,
         types=types,
@@ -122,15 +113,15 @@ class ContextCopy(LocalValue):
 
 
 def not_formed(context: ReadContext) -> Refused:
-    """Return the error that queries raise if the replica contains no cluster yet.
+    """Return the error that queries raise if the cache contains no cluster yet.
 
-    The error includes the problems that the database reports.
+    It includes the problems that the store reports.
     """
     return Refused([error("cluster_not_formed"), *context.store_problems()])
 
 
 def as_of(context: ReadContext) -> AsOf:
-    """Return the position and the age of the replica, for the answer to a query."""
+    """Return the position and age of the cache, for the response to a query."""
     position = context.view.position
     return AsOf(
         generation=position.generation,
@@ -141,19 +132,19 @@ def as_of(context: ReadContext) -> AsOf:
 
 
 def api_addresses(view: ClusterView) -> tuple[tuple[str, int], ...]:
-    """Return the addresses and ports of the API: first one address of every node, then the other addresses.
+    """Return the addresses and ports of the API: first one address of every node, then the others.
 
-    A caller may cut off the end of the list. In this order, the caller loses second addresses before it loses a node.
+    A caller that truncates the list thus loses secondary addresses before it loses a node.
     """
     rows = [[(a, known.record.api_port) for a in known.record.addresses.values()] for known in view.nodes.values()]
     return tuple(row[rank] for rank in range(max(map(len, rows), default=0)) for row in rows if rank < len(row))
 
 
 def utc_words(wall_s: float) -> str:
-    """Return a time for a sentence, such as 2027-12-21 03:19:55 UTC."""
+    """Format a Unix time for use in a sentence, such as 2027-12-21 03:19:55 UTC."""
     return f"{datetime.fromtimestamp(wall_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
 def utc_text(wall_s: float, accuracy: Literal["seconds", "milliseconds"] = "seconds") -> str:
-    """Return a wall time as text for people: UTC in RFC 3339 format."""
+    """Format a Unix time as RFC 3339, in UTC."""
     return datetime.fromtimestamp(wall_s, UTC).isoformat(timespec=accuracy).replace("+00:00", "Z")

@@ -1,8 +1,8 @@
-"""Finds out if a change was made already, when a client sends the same request again.
+"""Idempotent requests: detect whether a change was already made when a client retries it.
 
-A client that did not get the answer to a change cannot know if the change was made. Therefore the client chooses the id
-of the change. The audit record of the change has this id, and is written in the same transaction as the change. So the
-database makes the change at most once, no matter how often and to which nodes the request is sent (decision 0190).
+A client that got no response cannot know whether its change was made. So the client chooses the id of the change. The
+audit record has this id, and is written in the same transaction. The change is thus made at most once, however often
+and to whichever nodes the request is sent (decision 0190).
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from quorate.model.enrolment import AuditRecord
 from quorate.model.problems import Refused, error, quoted
 
 MAX_ID_AGE_S: Final = 300.0
-"""The largest difference between the time in the id of a new change and the clock of this node, in seconds. Audit
-records are kept for a longer time (`core.history_retention`), so a repeated request always finds its record."""
+"""The maximum difference between the timestamp in a new change's id and this node's clock, in seconds. Audit records
+are kept longer (`core.history_retention`), so a retried request always finds its record."""
 
 
 async def find_made_change(context: Context, change_id: str, author: str) -> StartedChange[ChangeResult] | None:
-    """Return the change with this id, or None if the cluster has not made this change.
+    """Return the change with this id, or None if it has not been committed.
 
-    Return when the replica is as new as the database, so that a request which was sent to another node before is taken
-    into account. Raise Refused if the id is wrong or belongs to a change of another author. Raise TemporarilyRefused if
-    the database cannot be read.
+    First wait until the cache has caught up with the store, to account for an earlier attempt on another node. Raise
+    Refused if the id is malformed or belongs to another author's change. Raise TemporarilyRefused if the store cannot
+    be read.
     """
     if change_id_time_s(change_id) is None:
         raise Refused([error("change_id_form", where="change_id", id=quoted(change_id))])
@@ -47,7 +47,7 @@ async def find_made_change(context: Context, change_id: str, author: str) -> Sta
 
 
 def is_recent(context: Context, change_id: str) -> bool:
-    """Return True if the time in the id is at most `MAX_ID_AGE_S` away from the time of this node's clock."""
+    """Return True if the timestamp in the id is within `MAX_ID_AGE_S` of this node's clock."""
     made_s = change_id_time_s(change_id)
     return made_s is not None and abs(made_s - context.wall_time_s()) <= MAX_ID_AGE_S
 

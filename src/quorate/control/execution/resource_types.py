@@ -1,6 +1,6 @@
-"""Defines what commands and queries need to know about resource types.
+"""The interface to resource types that commands and queries need.
 
-A higher layer loads the resource types and passes them to commands and queries.
+A higher layer loads the resource types and passes them in.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class TypeNotRead(Exception):
-    """Only a program can read this type, and the event loop must not wait for it. `with_types_read` handles this."""
+    """Raised if loading a type needs a subprocess, which would block the event loop. See `with_types_read`."""
 
     def __init__(self, type_name: str, code: str | None = None) -> None:
         super().__init__(type_name)
@@ -25,42 +25,42 @@ class TypeNotRead(Exception):
 
 
 class TypeCatalogue(Protocol):
-    """Finds the resource types of this node."""
+    """Looks up the resource types of this node."""
 
     def find(self, type_name: str) -> Manifest | None:
         """Return the manifest of a resource type.
 
-        `type_name` is the name of the type in Quorate, its name in WSFC, or the place of its code. Raises
-        TypeNotRead in the event loop.
+        `type_name` is the type's name in Quorate, its name in WSFC, or the location of its code. Raises TypeNotRead in
+        the event loop.
         """
 
     def why_unusable(self, type_name: str) -> str:
-        """Return why this node cannot use a type, or an empty text if it can."""
+        """Return why this node cannot use a type, or "" if it can."""
         ...
 
     def read_code(self, type_name: str, code: str) -> Manifest | str:
         """Run the code of a type that is not installed yet. Return its manifest, or why this node cannot use it.
 
-        Raises TypeNotRead in the event loop, unless a thread has read this code before.
+        Raises TypeNotRead in the event loop, unless a thread has already loaded this code.
         """
         ...
 
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
-        """Ask a type if the resource `name` can have these properties. Return why not, or None.
+        """Have a type validate these properties for the resource `name`. Return the violation, or None.
 
-        This can take seconds. Call it only with values that the manifest of the type allows.
+        This can take seconds. Call it only with values that the type's manifest allows.
         """
         ...
 
     def names(self) -> tuple[str, ...]:
-        """Return the names of the types, and the forms of the names of systemd units and OCF agents, for people."""
+        """Return the type names for display, including the name patterns for systemd units and OCF agents."""
 
     def search(self, text: str) -> tuple[str, ...]:
-        """Return the names of all installed types that contain this text, in upper or lower case."""
+        """Return the names of all installed types that contain this text (case-insensitive)."""
 
 
 async def with_types_read(types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
-    """Return the result of `attempt`. If it needs a type that was never read, read that in a thread, and repeat it."""
+    """Return the result of `attempt`. If it needs a type that is not loaded, load it in a thread and retry."""
     while True:
         try:
             return await attempt()
@@ -94,4 +94,4 @@ class _NoTypes:
 
 
 NO_TYPES: Final[TypeCatalogue] = _NoTypes()
-"""The catalogue for changes that need no resource types."""
+"""An empty catalog, for changes that need no resource types."""

@@ -1,4 +1,4 @@
-"""Encrypt, decrypt and remove the secret values of fence devices and resources (decision 0146)."""
+"""Encrypt, decrypt and remove the secrets of alert receivers, fence devices and resources (decision 0146)."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ _NOUNS: Final[dict[type[Holder], tuple[str, str]]] = {
     FenceDevice: ("fence device", "fence"),
     ResourceSpec: ("resource", "resource"),
 }
-"""What each object with secrets is called, and the command for such objects."""
+"""The noun and the CLI command for each kind of object that has secrets."""
 
 
 def place_of(holder: Holder, name: str) -> str:
-    """Return the text that binds an encrypted value to this object and property.
+    """Return the string that binds an encrypted value to this object and property.
 
     The value cannot be decrypted for any other object or property.
     """
@@ -44,12 +44,12 @@ def place_of(holder: Holder, name: str) -> str:
 
 
 def describe_secret(holder: Holder, name: str) -> str:
-    """Return a description of a secret value for people, without the value itself."""
+    """Describe a secret for messages, without its value."""
     return f"{name} of {_NOUNS[type(holder)][0]} {holder.name}"
 
 
 def how_to_set(view: ClusterView, holder: Holder, name: str) -> str:
-    """Return the command with which people set this secret value."""
+    """Return the CLI command that sets this secret."""
     shown = view.resource_name(holder) if isinstance(holder, ResourceSpec) else holder.name
     return f"quorate {_NOUNS[type(holder)][1]} set {shlex.quote(shown)} --secret-file {name}=FILE"
 
@@ -57,8 +57,8 @@ def how_to_set(view: ClusterView, holder: Holder, name: str) -> str:
 def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
     """Return the object with the given secret values encrypted in it.
 
-    None removes a secret value. A secret value that is already set is not encrypted again, except in a preview:
-    nobody may test guesses with previews, which leave no record. Raises Refused if this node cannot encrypt.
+    None removes a secret. An unchanged value is not encrypted again, except in a preview: previews leave no audit
+    record, so they must not allow testing guesses. Raises Refused if this node cannot encrypt.
     """
     keys, made = change_context.secret_keys, dict(holder.secrets)
     for name, value in given.items():
@@ -110,9 +110,9 @@ def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: Chan
 def add_missing_secret_names(
     view: ClusterView, known: Known[H] | None, key: str, secrets: Mapping[str, Secret]
 ) -> Change[ChangeResult]:
-    """Add the names of its secrets to an object that was created from the history or from a configuration file.
+    """Add placeholders for the secrets of an object created from the history or from a configuration file.
 
-    Neither of them contains secret values, so an administrator must set them. `key` is the database key of the object.
+    Neither contains secret values, so an administrator must set them. `key` is the object's store key.
     """
     if known is None:  # the object was not created, for example because its group does not exist any more
         return no_change(ChangeResult(id=key, name=key, changed=False))
@@ -131,7 +131,7 @@ def add_missing_secret_names(
 
 
 def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> dict[str, str]:
-    """Return the decrypted secrets of a fence device or of a receiver of alerts.
+    """Return the decrypted secrets of a fence device or alert receiver.
 
     Raises CannotOpen, which names the parameter that cannot be decrypted.
     """

@@ -1,7 +1,7 @@
-"""Read the specifications in the cluster database as plain values, and compare two versions of a specification.
+"""Convert the specs in the store to plain dicts, and diff two versions of a spec.
 
-Each record is turned into one flat table of fields. An entry of a field that is itself a table gets its own name, such
-as `properties.address`. So changes to different properties of one resource can be told apart.
+Each record is flattened. An entry of a nested mapping gets a dotted name, such as `properties.address`, so that changes
+to different properties of one resource can be told apart.
 """
 
 from __future__ import annotations
@@ -45,16 +45,13 @@ _CLASSES: Final[tuple[tuple[str, str, type[Value]], ...]] = (
 
 
 def class_of(key: str) -> tuple[str, type[Value]] | None:
-    """Return the kind and the class of the specification that is stored under this key.
-
-    Return None if the key does not belong to a specification.
-    """
+    """Return the kind and class of the spec that is stored under this key, or None if it is not a spec key."""
     found = (entry for entry in _CLASSES if key == entry[0] or (entry[0].endswith("/") and key.startswith(entry[0])))
     return next(((kind, form) for _, kind, form in found), None)
 
 
 def known_record(view: ClusterView, key: str) -> Known[Any] | None:
-    """Return the specification that the replica has under this key."""
+    """Return the cached spec under this key, with its revision."""
     singles = {
         keys.SPEC_CLUSTER: view.cluster,
         keys.SPEC_QUORUM: view.quorum,
@@ -79,7 +76,7 @@ def known_record(view: ClusterView, key: str) -> Known[Any] | None:
 
 
 def to_plain(record: Value) -> Plain:
-    """Return a record as a plain object. Of secrets, this object contains only the names."""
+    """Return a record as a plain dict. It contains the names of secrets, but not their values."""
     if isinstance(record, AlertReceiver | FenceDevice | ResourceSpec):
         record = without_secret_values(record)
     made: Plain = decode(encode(record), dict[str, Any])
@@ -87,23 +84,22 @@ def to_plain(record: Value) -> Plain:
 
 
 def present_record(view: ClusterView, key: str) -> Plain | None:
-    """Return the specification that the replica has under this key, as a plain object."""
+    """Return the cached spec under this key as a plain dict."""
     known = known_record(view, key)
     return to_plain(known.record) if known is not None else None
 
 
 def record_of(key: str, value: Plain) -> Value:
-    """Turn a plain object back into the record that belongs under this key. Raises Damaged if this is not possible."""
+    """Convert a plain dict back into the record for this key. Raises Damaged if it is invalid."""
     found = class_of(key)
     assert found is not None, key
     return decode(encode(value), found[1], key)
 
 
 def flatten(key: str, value: Plain | None) -> dict[str, Any]:
-    """Return all fields of a specification with their values, including defaults.
+    """Return all fields of a spec with their values, including defaults.
 
-    If a field is itself a table, each of its entries gets a name with a dot. Raises Damaged if the specification cannot
-    be read.
+    Entries of nested mappings get dotted names. Raises Damaged if the spec is invalid.
     """
     if value is None:
         return {}
@@ -119,14 +115,14 @@ def flatten(key: str, value: Plain | None) -> dict[str, Any]:
 
 
 def changed_fields(before: Mapping[str, Any], after: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return the names of the fields that differ between two versions of a specification."""
+    """Return the names of the fields that differ between two versions of a spec."""
     return tuple(name for name in dict.fromkeys((*before, *after)) if before.get(name) != after.get(name))
 
 
 def object_change(view: ClusterView, key: str, before: Plain | None, after: Plain | None) -> ObjectChange | None:
-    """Return the differences between two versions of an object, or None if there are no differences.
+    """Return the diff between two versions of an object, or None if they are equal.
 
-    Other objects that occur in the differences are shown with their present names.
+    Other objects in the diff are shown under their current names.
     """
     found = class_of(key)
     if found is None or before == after:
@@ -144,9 +140,9 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
 
 
 def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
-    """Return the change of one field. For a secret, the change tells that the value differs, but does not show it.
+    """Return the change of one field. For a secret, it says that the value differs, but does not show it.
 
-    Viewers can read the history, so it shows only the version of a resource type, and never its code.
+    Viewers can read the history, so it shows only the version of a resource type, never its code.
     """
     if field == "code":
         old, new = (version_of(code.encode()) if isinstance(code, str) else None for code in (before, after))

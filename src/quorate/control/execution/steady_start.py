@@ -1,4 +1,4 @@
-"""Wait until a start has lasted for some time, because a program can end again soon after its start (decision 0154).
+"""Wait until a start has proved stable, because a program can exit soon after it starts (decision 0154).
 
 A start also includes the first pass of the health check (decision 0214).
 """
@@ -18,33 +18,29 @@ from quorate.model.problems import Problem
 from quorate.model.resources.workload import ResourceSpec
 
 STEADY_S = 2.0
-"""The number of seconds for which a newly started program is watched.
+"""How long a newly started program is monitored, in seconds.
 
-A program that goes into the background or rejects its settings has ended by then.
-"""
+A program that daemonizes or rejects its settings has exited by then."""
 RECENT_START_S = 60.0
-"""Programs that were started more than this number of seconds ago are not watched.
+"""Programs that started more than this many seconds ago are not monitored.
 
-The clocks of two nodes differ by much less than this time.
-"""
+The clock skew between nodes is much smaller than this."""
 
 NEW_CHECK_S = 6.0
-"""For how many seconds a command waits for a health check that has never passed. A try takes 5 s at most by default."""
+"""How long a command waits for a health check that has never passed. By default, one attempt takes at most 5 s."""
 
 Starts = dict[str, tuple[int, float]]
-"""Resources whose program could soon end again.
-
-Each resource has the number of its assignment, and the time when the resource came online.
-"""
+"""The resources whose program could still exit early, each with its assignment number and the time at which it came
+online."""
 
 
 async def wait_until_steady(
     context: Context, started: str, condition: Condition, limit_s: float, revision: int = 0
 ) -> Outcome:
-    """Return the same outcome as `wait_for`, but `done` only if the started programs still run after `STEADY_S`.
+    """Like `wait_for`, but return `done` only if the started programs are still running after `STEADY_S`.
 
-    `started` is the id of a group or resource. If a program ends meanwhile, the wait begins again with the program's
-    next start. A resource with a proven health check has started only when the check has passed.
+    `started` is the id of a group or resource. If a program exits meanwhile, the wait restarts with the program's next
+    start. A resource with a proven health check counts as started only when the check has passed.
     """
 
     def is_ready(view: ClusterView) -> Outcome:
@@ -70,7 +66,7 @@ async def wait_until_steady(
 
 
 async def try_new_checks(context: Context, changed: str, limit_s: float, *, until_passed: bool) -> list[Problem]:
-    """Wait a moment for the health checks of a group or resource that have never passed. Return a warning for each.
+    """Wait briefly for the health checks of a group or resource that have never passed. Return a warning for each.
 
     The wait ends with the first result of each check, or with its first success if `until_passed` is True.
     """
@@ -97,7 +93,7 @@ def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec
 
 
 def _recent_starts(context: Context, view: ClusterView, started: str) -> Starts:
-    """Return the resources that have a program and came online a short time ago."""
+    """Return the resources that run a program and came online recently."""
     found: Starts = {}
     for spec in _members(view, started):
         fact, assignment = resource_fact(view, spec), assignment_of(view, spec.group)
@@ -108,12 +104,9 @@ def _recent_starts(context: Context, view: ClusterView, started: str) -> Starts:
 
 
 def _may_end(context: Context, spec: ResourceSpec) -> bool:
-    """Return True if the resource has a program, because a program can end by itself.
-
-    An address, for example, has no program.
-    """
+    """Return True if the resource runs a program, which can exit by itself, unlike an address."""
     try:
         manifest = context.types.find(spec.type)
-    except TypeNotRead:  # the change is made, so the request cannot begin again
+    except TypeNotRead:  # the change is committed, so the request cannot be retried
         return True
     return manifest is None or "process" in manifest.handle_kinds

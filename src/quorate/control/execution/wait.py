@@ -1,6 +1,6 @@
-"""Wait until an operation is done, has failed, or the time limit is over (behaviours 06 A-6).
+"""Wait until an operation is done, has failed, or times out (behaviours 06 A-6).
 
-The condition of the wait is checked each time the replica changes. The operation goes on, even if nobody waits for it.
+The condition is evaluated each time the cache changes. The operation continues even if nobody waits for it.
 """
 
 from __future__ import annotations
@@ -51,10 +51,10 @@ POLL_INTERVAL_S = 0.05
 
 
 async def wait_for(context: Context, condition: Condition, limit_s: float, revision: int = 0) -> Outcome:
-    """Return the outcome of an operation, or `pending` if the time limit is over first.
+    """Return the outcome of an operation, or `pending` on timeout.
 
-    The condition is checked only after the replica has reached `revision`, the revision of the change. An older replica
-    could still show the state from before the change, and that state may look like the expected one.
+    The condition is evaluated only after the cache has reached `revision`, the revision of the change. An older cache
+    could still show the state from before the change, which may look like the expected one.
     """
 
     def check() -> Outcome:
@@ -72,9 +72,9 @@ async def wait_for(context: Context, condition: Condition, limit_s: float, revis
 
 
 async def wait_until_silent(context: Context, node: int, limit_s: float) -> Outcome:
-    """Wait until the node's sentinel sends no heartbeats any more.
+    """Wait until the node's sentinel stops sending heartbeats.
 
-    The sentinel is the last process of a node to end.
+    The sentinel is the last process of a node to exit.
     """
     try:
         async with asyncio.timeout(min(limit_s, MAX_WAIT_S)):
@@ -82,16 +82,16 @@ async def wait_until_silent(context: Context, node: int, limit_s: float) -> Outc
                 report = context.report()
                 if report is not None and all(heard.silent for heard in report.heard if heard.peer.node == node):
                     return "done"
-                await asyncio.sleep(POLL_INTERVAL_S)  # a sentinel's report does not change the replica
+                await asyncio.sleep(POLL_INTERVAL_S)  # a sentinel's report does not change the cache
     except TimeoutError:
         return "pending"
 
 
 def group_online(group: str, target: int = 0, move: str = "") -> Condition:
-    """Return the condition that is done when every resource of the group which should be online is online.
+    """Return a condition that is met when every resource of the group that should be online is online.
 
-    With `target`, the group must also have moved to this node. The condition has failed if the group's owner gave up
-    and no other node takes the group, or if somebody has taken the group offline again.
+    With `target`, the group must also have moved to this node. The condition fails if the owner gave up and no other
+    node takes the group, or if the group was stopped again.
     """
     moved = group_moved(group, move, target.__eq__)
 
@@ -111,7 +111,7 @@ def group_online(group: str, target: int = 0, move: str = "") -> Condition:
 
 
 def _copies_online(view: ClusterView, group: str) -> Outcome:
-    """Return *done* if all copies that can run work, or the one that `group` names. *failed* if one has failed."""
+    """Return `done` if all instances that can run, or the one that `group` names, work. `failed` if one failed."""
     spec = view.groups[stored_id(group)].record
     decided = decide(PlacementState(view), spec, DecisionTime(0.0))
     copies = [group] if is_copy(group) else view.running_as(group)
@@ -125,9 +125,9 @@ def _copies_online(view: ClusterView, group: str) -> Outcome:
 
 
 def core_group_online(restart: str) -> Condition:
-    """Return the condition that is done when the cluster's own address is online.
+    """Return a condition that is met when the cluster address is online.
 
-    `restart` is the request that restarts the address after a change, or "" if there is none.
+    `restart` is the id of the request that restarts the address after a change, or "" if there is none.
     """
     restarted, online = resource_failed(CORE_ADDRESS, restart), group_online(CORE_GROUP)
 
@@ -139,12 +139,12 @@ def core_group_online(restart: str) -> Condition:
 
 
 def group_as_desired(view: ClusterView, group: str) -> Condition:
-    """Return the condition that a group is in the state that is desired now."""
+    """Return a condition that is met when a group reaches the state that is currently desired."""
     return group_online(group) if view.intent(group).persistent_state else group_offline(group)
 
 
 def all_of(conditions: Sequence[Condition]) -> Condition:
-    """Return the condition that is done when all of these are done, and has failed when one has failed."""
+    """Return a condition that is met when all of these are met, and fails when one of them fails."""
 
     def check(view: ClusterView) -> Outcome:
         found = {condition(view) for condition in conditions}
@@ -154,9 +154,9 @@ def all_of(conditions: Sequence[Condition]) -> Condition:
 
 
 def group_offline(group: str) -> Condition:
-    """Return the condition that is done when nothing of the group runs any more.
+    """Return a condition that is met when nothing of the group is running.
 
-    The condition has failed if a resource does not stop and its settings leave it as it is.
+    The condition fails if a resource does not stop, and its `stop_failure_action` is `hold`.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -178,9 +178,9 @@ def _is_stop_blocked(view: ClusterView, group: str) -> bool:
 
 
 def group_moved(group: str, move: str, is_target: Callable[[int], bool]) -> Condition:
-    """Return the condition that is done when a move has ended and the group is on one of the expected nodes.
+    """Return a condition that is met when a move has finished and the group is on an expected node.
 
-    `is_target` tells if a node is expected. The condition has failed if the group is on another node in the end.
+    `is_target` says whether a node is expected. The condition fails if the group ends up on another node.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -197,10 +197,7 @@ def group_moved(group: str, move: str, is_target: Callable[[int], bool]) -> Cond
 
 
 def resource_online(resource: str) -> Condition:
-    """Return the condition that is done when the resource is online.
-
-    The condition has failed if the resource's owner gave up.
-    """
+    """Return a condition that is met when the resource is online. It fails if the owner gives up."""
 
     def check(view: ClusterView) -> Outcome:
         known = view.resources.get(resource)
@@ -220,7 +217,7 @@ def resource_online(resource: str) -> Condition:
 
 
 def resource_offline(resource: str) -> Condition:
-    """Return the condition that is done when nothing of the resource runs any more."""
+    """Return a condition that is met when nothing of the resource is running."""
 
     def check(view: ClusterView) -> Outcome:
         known = view.resources.get(resource)
@@ -233,9 +230,9 @@ def resource_offline(resource: str) -> Condition:
 
 
 def resource_failed(resource: str, request: str) -> Condition:
-    """Return the condition that is done when the owner has treated the resource as failed.
+    """Return a condition that is met when the owner has marked the resource as failed.
 
-    The reaction to the failure, such as a restart or failover, may still be in progress when this condition is done.
+    The reaction, such as a restart or failover, may still be in progress then.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -252,10 +249,10 @@ def resource_failed(resource: str, request: str) -> Condition:
 
 
 def resource_maintained(resource: str, *, on: bool) -> Condition:
-    """Return the condition that is done when the maintenance of the resource has begun or ended.
+    """Return a condition that is met when the resource has entered or left maintenance.
 
-    During the maintenance, the resource host ignores health checks of the resource. The condition has failed if the
-    resource is deleted, or does not run when maintenance should begin.
+    During maintenance, the resource host ignores the resource's health checks. The condition fails if the resource is
+    deleted, or is not running when maintenance should start.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -271,9 +268,9 @@ def resource_maintained(resource: str, *, on: bool) -> Condition:
 
 
 def node_drained(node: int) -> Condition:
-    """Return the condition that is done when the node owns no group any more.
+    """Return a condition that is met when the node no longer owns any group.
 
-    The condition has failed if groups remain on the node that no other node can take.
+    The condition fails if groups remain that no other node can take.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -287,7 +284,7 @@ def node_drained(node: int) -> Condition:
 
 
 def _cannot_leave(view: ClusterView, group: str) -> bool:
-    """Return True if no other node can take the group, or if it is a copy that must keep running."""
+    """Return True if no other node can take the group, or if it is a clone instance that must keep running."""
     now = view.assignments[group].record
     if is_copy(group):
         return now.phase == "run" and obstacle_to_end(view, now, Reason(code="node_draining")) is not None
@@ -307,9 +304,9 @@ def groups_of(view: ClusterView, node: int) -> list[str]:
 
 
 def node_evicted(node: int) -> Condition:
-    """Return the condition that is done when the node is removed from the cluster.
+    """Return a condition that is met when the node has been removed from the cluster.
 
-    The condition has failed if something blocks the eviction and will not end by itself.
+    The condition fails if the eviction is blocked by something that will not resolve itself.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -317,7 +314,7 @@ def node_evicted(node: int) -> Condition:
             return "done"
         eviction = view.node_intent(node).eviction
         if eviction is None:
-            return "failed"  # somebody cancelled the eviction
+            return "failed"  # the eviction was canceled
         moving = any(view.assignments[group].record.is_moving for group in groups_of(view, node))
         stuck = not eviction.force and not moving and node in view.authority.up() and bool(stuck_groups(view, node))
         return "failed" if stuck or vote_obstacle(view, node) else "pending"
@@ -326,10 +323,9 @@ def node_evicted(node: int) -> Condition:
 
 
 def node_vote_removed(node: int) -> Condition:
-    """Return the condition that is done when a node with weight 0 has no vote any more.
+    """Return a condition that is met when a node with weight 0 has lost its vote.
 
-    For a node with another weight, the condition is always done. A node with another weight gets its vote when the
-    rules for votes allow it.
+    For any other weight it is met immediately: such a node gets its vote when the voting rules allow it.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -343,14 +339,14 @@ def node_vote_removed(node: int) -> Condition:
 
 
 def node_stopped(node: int) -> Condition:
-    """Return the condition that is done when the node has left the cluster."""
+    """Return a condition that is met when the node has left the cluster."""
     return lambda view: "pending" if node in view.authority.up() else "done"
 
 
 def node_restarted(node: int, former: str) -> Condition:
-    """Return the condition that is done when the node is up again, with another incarnation than `former`.
+    """Return a condition that is met when the node is up again, with an incarnation other than `former`.
 
-    A node can also get a new incarnation before it stops. Only its next start removes the request to stop.
+    A node can also get a new incarnation before it stops. Only its next start clears the stop request.
     """
 
     def check(view: ClusterView) -> Outcome:
@@ -362,7 +358,7 @@ def node_restarted(node: int, former: str) -> Condition:
 
 
 def _has_failed_for_good(view: ClusterView, group: str) -> bool:
-    """Return True if a resource that should be online has failed for good, and the group stays on its node."""
+    """Return True if a resource that should be online has failed permanently, and the group stays on its node."""
     if copies := view.copies.get(group):
         return all(_has_failed_for_good(view, copy) for copy in copies.values())
     assignment = assignment_of(view, group)
@@ -371,7 +367,7 @@ def _has_failed_for_good(view: ClusterView, group: str) -> bool:
     if not is_acknowledged(view, group):
         return False  # the owner has not seen the latest request yet, so the failure is older
     if (why := waits_for_first_data(view, assignment)) is not None and why.code == "data_on_several_nodes":
-        return True  # only a person can choose between them
+        return True  # only an administrator can choose between them
     if first_data_fail(view, assignment):
         return True
     fact = view.fact(assignment)
@@ -404,7 +400,7 @@ def _nodes_to_wait_for(view: ClusterView) -> dict[int, Known[NodeSpec]]:
 
 
 def votes_settled(view: ClusterView) -> bool:
-    """Return True if exactly the nodes that should vote do vote, as far as this is possible now."""
+    """Return True if exactly the nodes that should vote do vote, as far as this is currently possible."""
     spec = view.quorum_spec
     wanted = spec.model in MEMBER_MODELS
     up = view.authority.up()
@@ -422,5 +418,5 @@ def votes_settled(view: ClusterView) -> bool:
 
 
 def quorum_settled() -> Condition:
-    """Return the condition that is done when no change of votes is in progress and exactly the right nodes vote."""
+    """Return a condition that is met when no change of votes is in progress and exactly the right nodes vote."""
     return lambda view: "done" if votes_settled(view) else "pending"

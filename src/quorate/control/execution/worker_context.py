@@ -1,4 +1,4 @@
-"""Copy what a request needs of its node, so that a worker process can answer it. This context cannot write."""
+"""Copy what a request needs of its node, so that a worker process can handle it. This context is read-only."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def worker_of(caller: Caller, context: Context) -> Worker:
 
 
 def worker_context(context: Context) -> Context:
-    """Return the part of the context that queries and the previews of operators use, as an argument of a job."""
+    """Return the part of the context that queries and operators' previews use, to pass to a worker job."""
     copy = copy_context(context, by_reference(context.types))
     ids = random.Random(context.entropy(16))
     fields = (getattr(copy, name) for name in ContextCopy.__struct_fields__)

@@ -1,4 +1,4 @@
-"""The command with which a person names the data of a replicated resource (decision 0250)."""
+"""The command that selects one node's data as authoritative for a replicated resource (decision 0250)."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ ADOPTION_LEVEL: Final = 3
 
 
 def database_of(view: ClusterView, name: str) -> ResourceSpec:
-    """Return the database of a group. Raises Refused."""
+    """Return the database resource of a group. Raises Refused."""
     group = require(find_group, view, name)
     spec = replicated_resource(view, group.id)
     if spec is None or spec.type != DATABASE_TYPE:
@@ -40,7 +40,7 @@ def database_of(view: ClusterView, name: str) -> ResourceSpec:
 
 
 def own_history(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
-    """Return how its type calls the data of a resource, and the highest generation that they have reached."""
+    """Return the type's identifier for the data of a resource, and the highest generation that they have reached."""
     if (known := view.replication.get(spec.id)) is None:
         return "", 0
     record, facts = known.record, (one.record for one in view.replicas.get(spec.id, {}).values())
@@ -52,7 +52,7 @@ def own_history(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
 def adopt_data(
     view: ClusterView, name: str, request: AdoptionRequest, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Go on with the data on one node. All other replicas get a new copy when the group starts."""
+    """Adopt the data on one node. All other replicas are rebuilt from them when the group starts."""
     spec, problems = database_of(view, name), list[Problem]()
     group, node = view.groups[spec.group].record, find_node(view, request.node, problems)
     if node is not None and node.node not in view.authority.up():
@@ -85,7 +85,7 @@ def adopt_data(
 
 
 def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> Reason | None:
-    """Return why the group could not start on a node that has its only data."""
+    """Return why the group could not start on the node that would have its only data."""
     group, now = view.groups[spec.group].record, assignment_of(view, spec.group)
     if now is not None and now.owner == node:
         return None
@@ -99,14 +99,17 @@ def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -
 
 
 def _is_stopped(view: ClusterView, group: str) -> bool:
-    """Return True if the group is offline. The last report of a lost owner does not count: its end needs a proof."""
+    """Return True if the group is offline. The last report of a lost owner is ignored: that case needs a proof."""
     now = assignment_of(view, group)
     is_lost = now is not None and not view.owner_is_up(now)
     return is_group_offline(view, group) or (is_lost and not wants_online(view.intent(group)))
 
 
 def data_adopted(first: ClusterView, done: ChangeResult) -> Condition:
-    """Return the condition that the named node has the data and the group. It fails if the node has a new problem."""
+    """Return a condition that is met when the chosen node has the data and the group.
+
+    It fails if the node reports a new problem.
+    """
     earlier = _problem(first, done.id)
 
     def check(view: ClusterView) -> Outcome:

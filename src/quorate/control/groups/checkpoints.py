@@ -1,7 +1,7 @@
 """Commands for the checkpoints of a resource (behaviours 02 §9.2; K-4, K-6, K-7, K-9).
 
-A checkpoint is part of the specification of its resource. So the checkpoint is backed up, restored, recorded in the
-history and deleted with the resource. Commands for checkpoints do not change anything in the resource host (CK-06).
+A checkpoint is part of its resource's spec, so it is backed up, restored, recorded in the history and deleted with the
+resource. These commands change nothing in the resource host (CK-06).
 """
 
 from __future__ import annotations
@@ -50,17 +50,16 @@ _IDENTITY_PATHS: Final = {
 }
 """Files that give a machine its identity, and must not be checkpoints.
 
-A copy of such a file from another machine could lock people out, or prevent a start.
-"""
+Another machine's version of such a file could lock users out, or prevent booting."""
 _QUORATE_PATHS: Final = ("/etc/quorate", "/var/lib/quorate", "/run/quorate", "/var/log/quorate")
 
 
 def add_checkpoint(
     view: ClusterView, name: str, request: NewCheckpoint, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Let a file or folder travel with a resource from node to node.
+    """Add a checkpoint: a file or directory that is replicated to whichever node runs the resource.
 
-    The cluster saves the file or folder as soon as the resource is online.
+    The cluster saves it as soon as the resource is online.
     """
     spec = require(find_resource, view, name)
     problems = checkpoint_path_problems(spec.name, [known.path for known in spec.checkpoints], request.path)
@@ -73,7 +72,7 @@ def add_checkpoint(
 
 
 def remove_checkpoint(view: ClusterView, name: str, path: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Remove a checkpoint. The file or folder stays on its node, but the copy in the database is deleted."""
+    """Remove a checkpoint. The file or directory stays on its node, but its saved content is deleted from the store."""
     spec = require(find_resource, view, name)
     found = next((known for known in spec.checkpoints if path in {known.path, known.id}), None)
     if found is None:
@@ -124,7 +123,7 @@ def checkpoint_problems(view: ClusterView) -> list[Problem]:
 
 
 def _steps_to_save(needed_limit_kib: int) -> str:
-    """Return what helps if the files of a checkpoint cannot be saved."""
+    """Return the remedy for a checkpoint whose files cannot be saved."""
     if not needed_limit_kib:
         return "solve this problem on the owner of the resource; the files are then saved automatically"
     if needed_limit_kib > MAX_CHECKPOINT_KIB:
@@ -133,7 +132,7 @@ def _steps_to_save(needed_limit_kib: int) -> str:
 
 
 def resource_data_deletions(view: ClusterView, spec: ResourceSpec) -> tuple[Write, ...]:
-    """Return the writes that delete the data of a resource: stored values, records about replicas, and checkpoints."""
+    """Return the writes that delete a resource's stored values, replica records and checkpoints."""
     writes: list[Write] = [delete(keys.STORED_VALUES + spec.id)]
     writes += [delete(keys.REPLICATION + spec.id)] if spec.id in view.replication else []
     writes += [delete(keys.fact_replica(node, spec.id)) for node in view.replicas.get(spec.id, {})]

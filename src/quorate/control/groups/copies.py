@@ -1,4 +1,4 @@
-"""Commands that start and stop the copy of a group on one node."""
+"""Commands that start and stop the instance of a cloned group on one node."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ from quorate.model.shown_text import listed
 
 
 def start_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
-    """Let a node have a copy again, and reset the failure counts. If the group is stopped, only this copy starts."""
+    """Allow an instance on this node again, and reset the failure counts.
+
+    If the group is stopped, only this instance starts.
+    """
     intent, copy = view.intent(group.id), copy_id(group.id, node.node)
     if node.node not in intent.stopped_on and health_of(view, copy) == "works":
         return no_change(ChangeResult(id=copy, name=view.group_name(copy), changed=False))
@@ -42,7 +45,7 @@ def start_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: Cha
 
 
 def stop_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
-    """Stop the copy on one node, after the groups that need it have left. No copy starts there until somebody asks."""
+    """Stop the instance on one node, after the groups that need it have left. It stays stopped until requested."""
     intent, copy = view.intent(group.id), copy_id(group.id, node.node)
     if node.node in intent.stopped_on or not wants_online(intent):
         return no_change(ChangeResult(id=copy, name=view.group_name(copy), changed=False))
@@ -61,7 +64,7 @@ def _change(
 
 
 def needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
-    """Return a problem if groups that should be online need the copies of this group. `name` is what stops."""
+    """Return a problem if groups that should be online need this cloned group. `name` is what is being stopped."""
     names = [
         spec.name
         for spec in view.needing.values()
@@ -73,7 +76,7 @@ def needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Prob
 
 
 def refuse_all_copies(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
-    """Raise Refused if a command for one running program names a group with copies, or one of its resources."""
+    """Raise Refused if a command for a single running program names a whole cloned group, or one of its resources."""
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     if not is_copy(group.id) and (copies := view.running_as(group.id)) and group.has_copies:
         example = view.group_name(copies[0]) + ("" if about is group else f"/{about.name}")

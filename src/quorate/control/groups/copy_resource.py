@@ -1,9 +1,9 @@
 """Copy a resource: its type, properties, checkpoints, possible owners and dependencies (behaviours 03 §4).
 
-In its own group, a copy depends on the same resources as the original. In another group, or on request, the resources
-that the original depends on are copied, too. All copies are made in one transaction. The function that creates new
-resources also creates the copies, so the same rules hold. A copy starts offline, even if its group is online. The
-administrator must first change an address or folder that the original and the copy would both use.
+In the same group, a copy depends on the same resources as the original. In another group, or on request, the original's
+dependencies are copied too. All copies are created in one transaction, by `create_resource`, so the usual rules apply.
+A copy starts offline, even if its group is online: the administrator must first change any address or directory that it
+shares with the original.
 """
 
 from __future__ import annotations
@@ -34,10 +34,7 @@ from quorate.schema.resources import CopyRequest, NewCheckpoint, NewResource
 def copy_resource(
     view: ClusterView, name: str, request: CopyRequest, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Copy a resource. If the copy cannot use the resources that the original depends on, copy these resources, too.
-
-    Raises Refused with every problem.
-    """
+    """Copy a resource, and its dependencies if the copy cannot share them. Raises Refused with every problem."""
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)
     group = find_group(view, request.group, problems) if request.group else None
@@ -95,17 +92,14 @@ def copy_resource(
 
 
 def _canonical(types: TypeCatalogue, spec: ResourceSpec, given: dict[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return the properties under the names that Quorate uses, so that they replace those of the original."""
+    """Return the properties under their canonical names, so that they override those of the original."""
     manifest = types.find(spec.type)
     given = read_properties(manifest, given) if manifest is not None else given
     return {manifest.key_of(name) if manifest is not None else name: value for name, value in given.items()}
 
 
 def _providers_first(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
-    """Return all resources that a resource depends on, directly or indirectly.
-
-    In this list, each resource comes after the resources that it depends on itself.
-    """
+    """Return all direct and indirect dependencies of a resource, in topological order (dependencies first)."""
     found: dict[str, ResourceSpec] = {}
 
     def visit(one: ResourceSpec) -> None:
@@ -153,10 +147,7 @@ def _new_resource(
 
 
 def _keep_offline(combined: CombinedChange, view: ClusterView, target: str, made: list[str]) -> None:
-    """Keep the copies offline.
-
-    In a group that should be online, a new resource would otherwise come online at once.
-    """
+    """Keep the copies offline. In a group that should be online, a new resource would start immediately."""
     intent = view.intent(target)
     if intent.persistent_state:
         states = {**intent.own_states, **dict.fromkeys(made, False)}

@@ -1,7 +1,7 @@
-"""Turn dependencies, as people write them, into ids, and find everything that is wrong with them (behaviours 03 §3).
+"""Parse dependency expressions into resource ids, and validate them (behaviours 03 §3).
 
 A resource can depend only on resources of its own group. Dependencies and start order must not form a cycle.
-`model.resources.dependency` defines how people write dependencies.
+`model.resources.dependency` defines the syntax.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from quorate.model.resources.workload import ResourceSpec
 def read_dependency(
     view: ClusterView, text: str, group: str, resource: str, resource_name: str, problems: list[Problem]
 ) -> Expression:
-    """Return the dependency with ids instead of names.
+    """Parse a dependency expression, and return it with ids instead of names.
 
-    Adds a problem for every mistake in the expression, and for every name that is unknown or from another group.
+    Adds a problem for every syntax error, and for every name that is unknown or from another group.
     """
     written, faults = parse_dependency(text)
     problems += faults

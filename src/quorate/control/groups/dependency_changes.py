@@ -1,7 +1,7 @@
-"""Add or remove one dependency, and answer questions about dependencies (behaviours 03 §3).
+"""Add or remove a single dependency, and query dependencies (behaviours 03 §3).
 
-`control.groups.resource_definition` checks every dependency. So a dependency that is added alone must follow the same
-rules as a complete expression.
+`control.groups.resource_definition` validates every dependency, so a single one follows the same rules as a complete
+expression.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from quorate.schema.resources import ResourceChange
 def add_dependency(
     view: ClusterView, name: str, request: DependencyRequest, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Let a resource depend on one more resource, besides the resources that it depends on already."""
+    """Add one resource to the dependencies of another."""
     spec, other = _both(view, name, request.on)
     if other.id in providers(spec.depends_on):
         raise Refused(
@@ -53,10 +53,7 @@ def remove_dependency(
 
 
 def can_depend(view: ClusterView, name: str, on: str, change_context: ChangeContext) -> DependencyAnswer:
-    """Tell if a dependency could be added now, without adding it.
-
-    Raises Refused if one of the two names is unknown.
-    """
+    """Check whether a dependency could be added now, without adding it. Raises Refused if a name is unknown."""
     spec, other = _both(view, name, on)
     try:
         add_dependency(view, spec.id, DependencyRequest(on=other.id), change_context)

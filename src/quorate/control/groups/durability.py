@@ -1,4 +1,4 @@
-"""Check the properties that choose the durability of a replicated resource, and follow a node that is renamed."""
+"""Validate the durability properties of a replicated resource, and update them when a node is renamed."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from quorate.model.shown_text import counted
 
 NODE_LISTS: Final = ("asynchronous_nodes", "never_primary_nodes")
 _OF_COMMITS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
-"""The properties that say for which replicas a commit waits, with their defaults."""
+"""The properties that say which replicas a commit waits for, with their defaults."""
 _DEFAULTS: Final = {**_OF_COMMITS, "never_primary_nodes": ()}
 _DECIDING: Final = (*_DEFAULTS, "standbys", "possible_owners")
 DURABILITY_LEVEL: Final = 3
@@ -28,7 +28,7 @@ DURABILITY_LEVEL: Final = 3
 
 
 def combination_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return what no cluster could fulfil, whichever nodes it has."""
+    """Return the problems with durability settings that no cluster could satisfy, whatever its nodes."""
     if not manifest.is_replicated:
         return []
     if not manifest.keeps_acknowledged_changes:
@@ -63,7 +63,7 @@ def _pair_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
 def durability_problems(
     view: ClusterView, manifest: Manifest, before: ResourceSpec | None, spec: ResourceSpec
 ) -> list[Problem]:
-    """Return what stands against the durability of a new or changed resource in this cluster."""
+    """Validate the durability settings of a new or changed resource against this cluster."""
     if before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DECIDING):
         return []
     problems = combination_problems(manifest, spec)
@@ -99,7 +99,7 @@ def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: Resourc
 
 
 def with_renamed_node(view: ClusterView, former: str, name: str) -> Iterator[ResourceSpec]:
-    """Yield the new specification of each resource that names a node which is renamed."""
+    """Yield the updated spec of each resource that refers to a renamed node."""
     for known in view.resources.values():
         lists: dict[str, Any] = {
             field: tuple(name if one.casefold() == former.casefold() else one for one in getattr(known.record, field))

@@ -1,7 +1,6 @@
-"""Commands that create, change and delete groups, and bring them online and offline (behaviours 03 §4 to §6).
+"""Commands that create, change, delete, start and stop groups (behaviours 03 §4 to §6).
 
-The commands only write records with the desired state. The coordinator and the owner bring the group into its desired
-state.
+The commands only record the desired state. The coordinator and the owner then bring the group into that state.
 """
 
 from __future__ import annotations
@@ -49,9 +48,8 @@ from quorate.schema.groups import NewGroup
 REPORTED_ELSEWHERE: Final = EMPTYING_REASONS | BY_COPIES | {"node_in_maintenance"}
 """Reasons against an owner that `owner_problems` does not report.
 
-A node that is down or stopping loses the group anyway. Maintenance is reported by `maintenance_problems`. A group
-waits for a copy that it needs.
-"""
+A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
+for a clone instance that it needs."""
 FAILBACK = {"prevent": 0, "immediate": 1}
 
 
@@ -133,9 +131,9 @@ def _fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: li
 
 
 def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
-    """Return the guard which requires that the member record of the group's owner has not changed.
+    """Return guards that the member record of each of the group's owners is unchanged.
 
-    So nobody can lower the required proof at the moment when the owner fails and the proof begins to matter.
+    They prevent lowering the required proof just as the owner fails and the proof starts to matter.
     """
     members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.running_as(group))
     return tuple(guard(keys.member(member.record.node), member) for member in members if member is not None)
@@ -196,11 +194,11 @@ def group_online(
     on_present_owner: bool = True,
     accept_loss: bool = False,
 ) -> Change[ChangeResult]:
-    """Bring the group online with all its resources, and reset its failure counts.
+    """Start the group with all its resources, and reset its failure counts.
 
-    With `ignore_start_order`, the group starts without waiting for dependencies or the start order (behaviours 03
-    §10.2, 0x08). With `on_present_owner`, the group should come online on its present owner. If a rule forbids that,
-    the group moves to the best other node. With `accept_loss`, the group goes on without its missing replicas.
+    With `ignore_start_order`, the group does not wait for dependencies or the start order (behaviours 03 §10.2, 0x08).
+    With `on_present_owner`, it starts on its current owner, or moves to the best other node if a rule forbids that.
+    With `accept_loss`, it continues without its missing replicas.
     """
     copy = named_copy(view, name)
     spec = copy[0] if copy is not None else require(find_group, view, name)
@@ -254,10 +252,10 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
 
 
 def _objection_to_owner(view: ClusterView, spec: GroupSpec, owner: int) -> Reason | None:
-    """Return the reason why the group cannot run on its owner, or None if there is no reason.
+    """Return why the group cannot run on its owner, or None.
 
-    Return that the owner is draining only if there is no other reason. The drain can end while the group is still
-    there.
+    Report that the owner is draining only if there is no other reason, because the drain can end while the group is
+    still there.
     """
     found = objection(view, spec, owner, runs=True)
     if found is None or found.code != "node_draining":
@@ -267,7 +265,7 @@ def _objection_to_owner(view: ClusterView, spec: GroupSpec, owner: int) -> Reaso
 
 
 def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
-    """Return why no resource of the group can come online on the group's present owner (behaviours 03 §6.1)."""
+    """Return why no resource of the group can start on the group's current owner (behaviours 03 §6.1)."""
     assignment = assignment_of(view, spec.id)
     if assignment is None or assignment.phase == "hold":
         return []  # a group on hold goes to the first node that can take it
@@ -281,9 +279,9 @@ def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
 def group_offline(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False, force: bool = False
 ) -> Change[ChangeResult]:
-    """Take a group or one copy offline, and cancel a move of the group that has not begun.
+    """Stop a group or one clone instance, and cancel a move of the group that has not started.
 
-    With `force`, the copies of a group stop although other groups need them.
+    With `force`, a cloned group stops even if other groups need it.
     """
     if (copy := named_copy(view, name)) is not None:
         return stop_copy(view, *copy, change_context)
@@ -300,7 +298,7 @@ def group_offline(
 
 
 def rename_group(view: ClusterView, name: str, request: NewName, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Give a group another name. Running resources are not affected."""
+    """Rename a group. Running resources are not affected."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
     problems += name_problems(request.name, "name")
@@ -342,10 +340,10 @@ def rename_group(view: ClusterView, name: str, request: NewName, change_context:
 def _accepted_loss(
     view: ClusterView, spec: GroupSpec, change_context: ChangeContext, problems: list[Problem]
 ) -> AcceptedLoss | None:
-    """Return a person's decision that a group goes on without its missing replicas (decision 0202).
+    """Return the record of a user's decision to continue without the group's missing replicas (decision 0202).
 
-    The decision holds for the present assignment only. If the group later waits for replicas again, somebody must
-    decide again. If the decision is not possible, add the reasons to `problems`.
+    It holds for the current assignment only. If the group waits for replicas again later, someone must decide again. If
+    the decision is not possible, add the reasons to `problems`.
     """
     known = view.assignments.get(spec.id)
     choosing = known is not None and known.record.phase == "choose"

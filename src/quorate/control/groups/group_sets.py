@@ -190,7 +190,7 @@ def _apply_request(
 def _core_group_problems(view: ClusterView, groups: Iterable[str], where: str) -> list[Problem]:
     """Return a problem if groups would wait for the core group.
 
-    A fault of the cluster's own address must not keep any service down.
+    A failure of the cluster address must not keep any service down.
     """
     if CORE_GROUP not in groups:
         return []
@@ -198,10 +198,7 @@ def _core_group_problems(view: ClusterView, groups: Iterable[str], where: str) -
 
 
 def _expression(text: str, known: dict[str, str], problems: list[Problem]) -> Expression:
-    """Return the expression with ids instead of names.
-
-    Adds a problem for every mistake in the expression, and for every unknown name.
-    """
+    """Parse a dependency expression into ids. Adds a problem for every syntax error and unknown name."""
     written, faults = parse_dependency(text)
     problems += faults
     unknown = [entry for entry in providers(written) if entry.casefold() not in known]

@@ -1,7 +1,7 @@
-"""Begin and end the maintenance of a group, a node or the whole cluster, while people work there.
+"""Start and end maintenance mode for a group, a node or the whole cluster.
 
-`core.failover.maintenance` and `core.group_run` define what the cluster does not do during the maintenance. The
-maintenance of a single resource follows other rules (`control.groups.resource_maintenance`).
+`core.failover.maintenance` and `core.group_run` define what the cluster does not do during maintenance. Maintenance of
+a single resource follows other rules (`control.groups.resource_maintenance`).
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ MAX_MAINTENANCE_S = 366 * 86_400
 def maintain_group(
     view: ClusterView, name: str, request: MaintenanceRequest, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Begin, prolong or end the maintenance of a group."""
+    """Start, extend or end the maintenance of a group."""
     problems = request_problems(request, change_context)
     spec = find_group(view, name, problems)
     if spec is None or problems:
@@ -45,7 +45,7 @@ def maintain_group(
 def maintain_node(
     view: ClusterView, name: str, request: MaintenanceRequest, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Begin, prolong or end the maintenance of a node."""
+    """Start, extend or end the maintenance of a node."""
     problems = request_problems(request, change_context)
     node = find_node(view, name, problems)
     if node is None or problems:
@@ -59,7 +59,7 @@ def maintain_node(
 def maintain_cluster(
     view: ClusterView, request: MaintenanceRequest, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Begin, prolong or end the maintenance of the whole cluster."""
+    """Start, extend or end the maintenance of the whole cluster."""
     problems, known = request_problems(request, change_context), view.cluster_intent
     if problems or view.cluster is None:
         raise Refused(problems)
@@ -86,7 +86,7 @@ def _maintenance(request: MaintenanceRequest, change_context: ChangeContext) -> 
 
 
 def request_problems(request: MaintenanceRequest, change_context: ChangeContext) -> list[Problem]:
-    """Return what is wrong with a request for maintenance, whatever object it is for."""
+    """Validate a maintenance request for any kind of object, and return the problems."""
     problems: list[Problem] = []
     if not 0 <= request.for_s <= MAX_MAINTENANCE_S:
         problems.append(error("maintenance_duration", where="for_s", seconds=request.for_s, most=MAX_MAINTENANCE_S))
@@ -96,17 +96,17 @@ def request_problems(request: MaintenanceRequest, change_context: ChangeContext)
 
 
 def verb_of(request: MaintenanceRequest) -> str:
-    """Return the verb for the audit record of a request for maintenance."""
+    """Return the audit record's verb for a maintenance request."""
     return "begin-maintenance" if request.on else "end-maintenance"
 
 
 def until_s(request: MaintenanceRequest, change_context: ChangeContext) -> float:
-    """Return the wall time at which the maintenance ends automatically, or 0 if a person must end it."""
+    """Return the Unix time at which the maintenance expires, or 0 if it must be ended manually."""
     return change_context.at_s + request.for_s if request.for_s else 0.0
 
 
 def since_words(view: ClusterView, wall_s: float, maintenance: Maintenance) -> str:
-    """Return when the maintenance began, for people."""
+    """Format the time at which the maintenance started."""
     return maintenance.since and moment_words(view, wall_s, datetime.fromisoformat(maintenance.since).timestamp())
 
 

@@ -1,7 +1,7 @@
 """Commands that move groups and cancel moves (behaviours 03 §10).
 
-The commands for moves only write a request. The coordinator fulfils the request, refuses it with a reason, or lets it
-wait (`core.failover.moves`).
+These commands only write a request. The coordinator executes it, refuses it with a reason, or queues it
+(`core.failover.moves`).
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from quorate.schema.groups import MoveRequest
 def move_group(
     view: ClusterView, name: str, request: MoveRequest, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Change[ChangeResult]:
-    """Ask the coordinator to move the group to another node (behaviours 03 §10.1)."""
+    """Request that the coordinator move the group to another node (behaviours 03 §10.1)."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
     target = find_node(view, request.to, problems, "to") if request.to else None
@@ -98,7 +98,7 @@ def move_group(
 def _database_warnings(
     view: ClusterView, group: GroupSpec, to: int, change_context: ChangeContext
 ) -> Iterator[Problem]:
-    """Yield the problem of a running primary, such as slots that a move loses, and if commits would wait afterwards."""
+    """Yield switchover warnings: a problem of the primary, such as slots that would be lost, and blocked commits."""
     spec = replicated_resource(view, group.id)
     if spec is None or not primary_runs(view, spec):
         return
@@ -108,15 +108,14 @@ def _database_warnings(
     if not to:
         best = place(PlacementState(view, change_context.at_s), group, "move", without=frozenset({owner})).best
         to = best.node if best is not None else 0
-    if to and missing_after_move(view, spec, to) and not change_context.preview:  # the steps of a preview say that
+    if to and missing_after_move(view, spec, to) and not change_context.preview:  # a preview lists this in its steps
         yield warning("commits_will_wait", where="group", group=group.name)
 
 
 def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
     """Cancel the move of a group.
 
-    If the move still waits, its request is deleted (behaviours 03 §10.3). If the move has begun, the group returns to
-    its former node.
+    A queued move is deleted (behaviours 03 §10.3). If the move has started, the group returns to its previous node.
     """
     spec = require(find_group, view, name)
     intent, assignment = view.intent(spec.id), assignment_of(view, spec.id)

@@ -1,8 +1,7 @@
 """Move a resource to another group, with all resources that are connected to it (behaviours 03 §4).
 
-Dependencies and start order never cross groups. So all resources that dependencies or start order connect with the
-resource must move together. All these resources must be offline, because resources that run would be stopped in the new
-group.
+Dependencies and start order never cross groups, so all resources that they connect must move together. All of them must
+be offline, because running ones would be stopped in the new group.
 """
 
 from __future__ import annotations
@@ -144,9 +143,9 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
 
 
 def _owner_guards(view: ClusterView, group: str) -> list[Guard]:
-    """Return the guards which require that the group's assignment and its owner's records have not changed.
+    """Return guards that the group's assignment and its owner's records are unchanged.
 
-    So no resource of the group can start meanwhile.
+    They ensure that no resource of the group starts meanwhile.
     """
     known = view.assignments.get(group)
     if known is None:

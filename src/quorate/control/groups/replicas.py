@@ -1,6 +1,6 @@
-"""Commands that restart one replica, or give it a new copy, while the primary runs on.
+"""Commands that restart or rebuild one replica while the primary keeps running.
 
-They only write a request. For the rules of replication, the replica then just stops, or does not fit any more.
+They only write a request. To the replication rules, the replica then simply stops, or no longer matches.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ from quorate.schema.groups import ReplicaChoice
 def restart_replica(
     view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Stop the replica on one node and start it again, with the present settings and programs."""
+    """Restart the replica on one node, with the current settings and binaries."""
     return _request(view, name, request, change_context, rebuilds=False)
 
 
 def rebuild_replica(
     view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Replace the data of the replica on one node by a new copy, as soon as the primary does not rely on them."""
+    """Rebuild the replica on one node with a full resync, as soon as the primary no longer relies on its data."""
     return _request(view, name, request, change_context, rebuilds=True)
 
 
@@ -58,7 +58,7 @@ def _request(
         raise Refused([error("replica_is_primary", where="node", group=group.name, node=node.name)])
     if replica.role in {"node_down", "incomplete"}:
         raise Refused([_not_there(view, group, node.node, replica, change_context.at_s)])
-    # The change guards the intent with the stored requests. So of two requests at once, the second sees the first.
+    # The transaction guards the intent, which holds the requests, so of two concurrent ones the second sees the first.
     left = len(lasting_replicas(view, spec) - {node.node})
     if node.node in counting_replicas(view, spec) and left < spec.required_standbys:
         if rebuilds:
@@ -92,7 +92,7 @@ def _problem_of(view: ClusterView, group: str, node: int) -> str:
 
 
 def _not_there(view: ClusterView, group: GroupSpec, node: int, replica: DescribedReplica, wall_s: float) -> Problem:
-    """Return the problem of a replica whose node is down, or that has no whole copy."""
+    """Return the problem of a replica whose node is down, or whose initial sync is incomplete."""
     if replica.role == "node_down":
         steps = "; ".join(steps_to_bring_node_up(view, node, wall_s))
         return error("replica_node_down", where="node", group=group.name, node=replica.node, steps=steps)
@@ -108,7 +108,7 @@ def requested_node(view: ClusterView, done: ChangeResult) -> int:
 
 
 def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
-    """Return the condition that the replica has carried out the request, and follows the primary again."""
+    """Return a condition that is met when the replica has executed the request and follows the primary again."""
 
     def check(view: ClusterView) -> Outcome:
         requests, assignment = view.intent(done.id).replica_requests, assignment_of(view, done.id)
@@ -129,7 +129,7 @@ def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
 
 
 def why_not_back(view: ClusterView, done: ChangeResult, wall_s: float) -> Problem:
-    """Return why the request for a replica has failed, or how far it is."""
+    """Return a problem that says why the request for a replica failed, or how far it has progressed."""
     node, group = requested_node(view, done), view.groups[done.id].record
     name, replica = node_name(view, node), _described(view, group.id, node)
     if replica is None:

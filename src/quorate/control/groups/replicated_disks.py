@@ -1,4 +1,4 @@
-"""Check a new or changed Replicated Disk against the other resources of the cluster (decision 0267)."""
+"""Validate a new or changed Replicated Disk against the other resources of the cluster (decision 0267)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from quorate.model.shown_text import listed
 
 
 def disks_by_device(view: ClusterView) -> dict[str, ResourceSpec]:
-    """Return all Replicated Disks, by the path of the device that each offers."""
+    """Return all Replicated Disks, by the path of the device that each provides."""
     specs = (known.record for known in view.stored_resources.values())
     return {_device(spec): spec for spec in specs if spec.type == REPLICATED_DISK}
 
@@ -40,7 +40,7 @@ def _device(spec: ResourceSpec) -> str:
 
 
 def _in_use(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
-    """Yield an error if another Replicated Disk offers the same device, or has the same port."""
+    """Yield an error if another Replicated Disk provides the same device, or uses the same port."""
     others = {device: other for device, other in disks_by_device(view).items() if other.id != spec.id}
     device, port = _device(spec), port_of(spec.properties)
     if (user := others.get(device)) is not None:
@@ -53,7 +53,7 @@ def _in_use(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
 
 
 def _replicas_given_up(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
-    """Yield a warning for each disk that has the data, but that the resource does not name any more."""
+    """Yield a warning for each disk that holds the data, but that the resource no longer uses."""
     facts, group = view.replicas.get(spec.id, {}), view.groups[spec.group].record.name
     for node in before.possible_owners:
         old, new = (values_on(one.properties, str(node)).get("device") for one in (before, spec))
@@ -63,7 +63,7 @@ def _replicas_given_up(view: ClusterView, before: ResourceSpec, spec: ResourceSp
 
 
 def _members_left_behind(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
-    """Yield a warning for each other resource of the group that still names the previous device or nodes."""
+    """Yield a warning for each other resource of the group that still refers to the previous device or nodes."""
     old, new, owners = _device(before), _device(spec), set(spec.possible_owners)
     for other in (one for one in view.resources_of[spec.group].values() if one.id != spec.id):
         name = view.full_name(other)

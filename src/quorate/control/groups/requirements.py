@@ -1,6 +1,6 @@
-"""Check what a resource needs before it can be created or come online (behaviours 03 §3, §4, §6.1).
+"""Check the preconditions for creating or starting a resource (behaviours 03 §3, §4, §6.1).
 
-A resource needs valid properties and its required dependencies. Some types also allow only one instance. A type can
+A resource needs valid properties and its required dependencies. Some types allow only one resource. A type can also
 lock its resource until the resource goes offline (behaviours 03 §14.1). WSFC refuses commands for a locked resource
 with error 5960.
 """
@@ -23,7 +23,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
-    """Return why the resource cannot come online: bad or missing properties, or a missing required dependency."""
+    """Return why the resource cannot start: invalid or missing properties, or a missing required dependency."""
     manifest, where = types.find(resource.type), f"resource.{view.resource_name(resource)}"
     if manifest is None and has_type_somewhere(view, resource.type):
         return []  # the owner checks the resource when it starts it
@@ -53,7 +53,7 @@ def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalo
 
 
 def clear_secret_problems(manifest: Manifest, resource: ResourceSpec, shown: str) -> list[Problem]:
-    """Return an error for every secret that is stored among the ordinary properties, where everybody can read it."""
+    """Return an error for every secret that is stored as an ordinary plaintext property, which everybody can read."""
     clear = [name for name in resource.properties if (found := manifest.find(name)) is not None and found.secret]
     return [error("secret_in_clear", where=f"properties.{name}", resource=shown, property=name) for name in clear]
 
@@ -76,9 +76,9 @@ def _words(required: RequiredDependency) -> str:
 
 
 def instance_problems(view: ClusterView, group: str, manifest: Manifest, *, without: str = "") -> list[Problem]:
-    """Return a problem if the resource type allows only one instance, and another instance exists already.
+    """Return a problem if the type allows only one resource per cluster or per group, and one already exists.
 
-    Some types allow one instance in the cluster, others one in each group. The resource `without` is not counted.
+    The resource `without` is not counted.
     """
     others = [
         known.record
@@ -121,7 +121,7 @@ def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> l
 
 
 def deletion_guards(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Guard]:
-    """Return the guards which require that no node has gone down since the command checked the nodes."""
+    """Return guards that no node has gone down since the command checked the nodes."""
     if not any(resource.delete_requires_all_nodes for resource in resources):
         return []
     return [guard(keys.member(node), known) for node, known in sorted(view.authority.members.items())]

@@ -1,4 +1,4 @@
-"""Commands that bring resources online and offline, and delete them (behaviours 03 §4 to §6).
+"""Commands that start, stop and delete resources (behaviours 03 §4 to §6).
 
 `control.groups.resource_definition` creates and changes resources.
 """
@@ -35,7 +35,7 @@ def resource_online(
     *,
     ignore_locked: bool = False,
 ) -> Change[ChangeResult]:
-    """Bring a resource online, and the offline resources that it depends on, but no others. See behaviours 03 §5."""
+    """Start a resource and the offline resources that it depends on, but no others (behaviours 03 §5)."""
     spec = require(find_resource, view, name)
     members = view.resources_of.get(spec.group, {})
     needed = _with_providers(spec, members)
@@ -66,10 +66,7 @@ def resource_online(
 def resource_offline(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Change[ChangeResult]:
-    """Take a resource offline.
-
-    Resources that depend on this resource go offline first. The command also ends the maintenance of the resource.
-    """
+    """Stop a resource, after the resources that depend on it. This also ends the resource's maintenance."""
     spec = require(find_resource, view, name)
     intent = view.intent(spec.group)
     if not should_be_online(spec, intent):
@@ -86,7 +83,7 @@ def resource_offline(
 
 
 def resource_fail(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Treat a resource as if it had failed by itself. The cluster counts this as a failure (FailClusterResource)."""
+    """Simulate a failure of a resource. The cluster counts it as a real one (FailClusterResource)."""
     spec = require(find_resource_or_copy, view, name)
     refuse_all_copies(view, spec)
     intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
@@ -186,7 +183,7 @@ def with_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> lis
 def rename_resource(
     view: ClusterView, name: str, request: NewName, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Give a resource another name. Running resources are not affected, and dependencies remain valid."""
+    """Rename a resource. Running resources are not affected, and dependencies remain valid."""
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)
     problems += name_problems(request.name, "name")

@@ -1,8 +1,8 @@
 """Commands that create and change resources (behaviours 03 §3 and §4, behaviours 05 §4).
 
-All checks use the manifest of the resource type, so the type's code does not run. Each change requires that the group's
-specification has not changed meanwhile (`lookup.guard_group`). So only one command at a time can change the resources
-of a group. Therefore a check of all resources of a group is still valid when the change is written.
+All validation uses the type's manifest, so the type's code does not run. Each transaction guards the group's spec
+(`lookup.guard_group`), which serializes changes to a group's resources. So a check across all resources of a group
+still holds at commit time.
 """
 
 from __future__ import annotations
@@ -83,10 +83,10 @@ def objections_of_type(
     present: ResourceSpec | None,
     secrets: Iterable[str] = (),
 ) -> list[Problem]:
-    """Return what the type itself has against the given properties of a resource, although its manifest allows them.
+    """Have the type's own code validate properties that its manifest allows, and return the problems.
 
-    `present` is the resource if it exists already. `secrets` names further secret properties. The check can take
-    seconds, so run it in a thread.
+    `present` is the resource if it already exists. `secrets` names further secret properties. This can take seconds, so
+    run it in a thread.
     """
     manifest = types.find(type_name)
     if manifest is None:
@@ -97,7 +97,7 @@ def objections_of_type(
     )
     secrets_left = present is not None and not present.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
-        return []  # the type must not see wrong values, and cannot judge values without their secrets
+        return []  # the type must not see invalid values, and cannot validate values without their secrets
     differs = values != general_values(values)
     values = {one.name: values.get(one.name, one.default) for one in manifest.properties}
     found, place = types.objection(manifest.name, name, values), "properties" if values else "type"
@@ -107,11 +107,11 @@ def objections_of_type(
     found = replace(found, reason=mask.hide(found.reason))
     if found.only_needs_proof:
         return [warning("unit_requires_proof", where="type", unit=unit_of(manifest.name), reason=found.reason)]
-    if not found.everywhere or (differs and manifest.name.startswith("ocf")):  # this node can have other values
+    if not found.everywhere or (differs and manifest.name.startswith("ocf")):  # values may differ per node
         return [warning("type_misses_something", where=place, type=manifest.name, reason=found.reason)]
     if unit := unit_of(manifest.name):
         return [error("unit_refused", where="type", unit=unit, reason=found.reason)]
-    if not manifest.name.startswith("ocf"):  # only an agent can be wrong about the properties
+    if not manifest.name.startswith("ocf"):  # only an OCF agent can reject valid properties by mistake
         return [error("type_values_wrong", where=place, type=manifest.name, reason=found.reason)]
     override = "--ignore-agent"
     return [error("type_refuses_values", where=place, override=override, type=manifest.name, reason=found.reason)]
@@ -127,10 +127,10 @@ def create_resource(
     copies: Copies | None = None,
     stays_offline: bool = False,
 ) -> Change[ChangeResult]:
-    """Create a resource. If its group should be online, the resource comes online at once.
+    """Create a resource. If its group should be online, the resource starts immediately.
 
-    `later_secrets` has the names of secret properties whose values are set later, although the type may require them.
-    `copies` says where the resource runs already. With `stays_offline`, it may have the address of another resource.
+    `later_secrets` names secret properties whose values are set later, although the type may require them. `copies`
+    says where the resource is already running. With `stays_offline`, it may have the same address as another resource.
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *objections]
     group = find_group(view, request.group, problems)
@@ -167,7 +167,7 @@ def create_resource(
     plain = ResourceSpec(
         id=change_context.id,
         name=request.name,
-        # A resource type that is not built in can be found only by the place of its code.
+        # A type that is not built in can only be found by the location of its code.
         type=manifest.name if types.find(manifest.name) == of_type else request.type,
         group=group.id,
         properties=with_node_numbers(view, _canonical(manifest, request.properties)),
@@ -193,7 +193,7 @@ def create_resource(
         ),
         answer=ChangeResult(id=spec.id, name=view.resource_name(spec), warnings=tuple(problems)),
     )
-    if registered := view.registered_types.get(spec.type):  # so nobody removes or replaces the type at the same moment
+    if registered := view.registered_types.get(spec.type):  # prevents a concurrent removal or replacement of the type
         key = keys.SPEC_TYPE + spec.type
         guards, writes = (*change.guards, guard(key, registered)), (*change.writes, put(key, registered.record))
         change = replace(change, guards=guards, writes=writes)
@@ -229,7 +229,7 @@ def change_resource(
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
         problems += level_problems(view, manifest.name, request.properties)
-        # A secret can be removed also if a newer version of the type does not have this property any more.
+        # A secret can be removed even if a newer version of the type no longer has this property.
         removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
         secrets = {**removed, **secret_values(manifest, request.properties)}
         given = {name: value for name, value in request.properties.items() if name not in removed}
@@ -289,7 +289,7 @@ def _in_use_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) 
 
 
 def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem if another replicated resource of this type listens at the same addresses and port."""
+    """Return a problem if another replicated resource of this type listens on the same addresses and port."""
 
     def place(one: ResourceSpec) -> list[object]:
         found = (manifest.find(name) for name in ("port", "listen_addresses"))
@@ -305,7 +305,7 @@ def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) ->
 
 
 def _data_folder_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem if another replicated resource has the same data folder, for example the default one."""
+    """Return a problem if another replicated resource has the same data directory, such as the default one."""
     return [
         error(
             "data_folder_in_use",
@@ -327,7 +327,7 @@ def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec)
     The resource would move the address of a node to other nodes, and remove it from its own node.
     """
     if manifest.resource_class is not ResourceClass.NETWORK:
-        return []  # the type does not bring addresses online, but only names them
+        return []  # the type only refers to addresses, and does not configure them
     owners = {ip_address(own): known.record for known in view.nodes.values() for own in known.record.addresses.values()}
     subnets = [prefix for known in view.networks.values() for prefix in known.record.prefixes]
     length = spec.properties.get("prefix_length") or spec.properties.get("subnet_mask")
@@ -347,12 +347,12 @@ def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec)
 def _shared_value_problems(
     view: ClusterView, manifest: Manifest, spec: ResourceSpec, accepted: Mapping[str, PropertyValue]
 ) -> list[Problem]:
-    """Return a problem for each value that another resource has, although only one resource should have it.
+    """Return a problem for each exclusive property whose value another resource also has.
 
-    Resources of one group start together, so there it is an error, unless the value is in `accepted`.
+    Within one group it is an error, because its resources start together, unless the value is in `accepted`.
     """
     if manifest.resource_class is ResourceClass.STORAGE:
-        return []  # the same disk is refused
+        return []  # `new_disk_problems` refuses a shared disk
 
     def normal(one: PropertyDefinition, value: PropertyValue) -> object:
         return ip_address(str(value)) if value and one.form is PropertyForm.IP_ADDRESS else value
@@ -382,9 +382,9 @@ def _unit_warnings(view: ClusterView, type_name: str) -> list[Problem]:
 
 
 def _canonical(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return the given properties under the names that Quorate uses, without secrets and without null values.
+    """Return the given properties under their canonical names, without secrets and null values.
 
-    A property whose value is null gets the default of the resource type later.
+    A null property gets the type's default later.
     """
     named = ((key, manifest.find(property_of(key))) for key, value in given.items() if value is not None)
     return {manifest.key_of(key): given[key] for key, found in named if found is not None and not found.secret}
@@ -397,7 +397,7 @@ def _set(secrets: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
 def merged_properties(
     manifest: Manifest, present: Mapping[str, PropertyValue], given: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
-    """Return the present properties with the given ones. A given None brings back the default."""
+    """Merge the given properties into the current ones. None resets a property to its default."""
     merged = dict(present)
     for name, value in given.items():
         key = manifest.key_of(name)  # an unknown name is kept and reported later
@@ -425,9 +425,9 @@ def type_defaults(manifest: Manifest) -> dict[str, PropertyValue]:
 def _read_common(
     given: Mapping[str, PropertyValue], manifest: Manifest | None
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
-    """Return the given common properties, with the defaults of the resource type where they are requested.
+    """Parse the given common properties, and substitute the type's defaults where they are requested.
 
-    The value null requests the default. In a poll interval, a number with every bit set also requests the default.
+    Null requests the default. For a poll interval, so does a number with all bits set.
     """
     values, problems = read_common(RESOURCE, given, "common")
     defaults = type_defaults(manifest) if manifest else {}
@@ -439,7 +439,7 @@ def _read_common(
 
 
 def specification_problems(spec: ResourceSpec, manifest: Manifest | None) -> list[Problem]:
-    """Return what `create_resource` and `change_resource` would refuse in a resource's specification.
+    """Validate a resource's spec as `create_resource` and `change_resource` would, and return the problems.
 
     Without a manifest, only the rules that hold for all resource types are checked.
     """
@@ -454,7 +454,7 @@ def specification_problems(spec: ResourceSpec, manifest: Manifest | None) -> lis
 
 
 def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSpec:
-    """Return the specification with the requirements that only the resource type can set."""
+    """Return the spec with the fields that only the resource type can set."""
     every = manifest.has(Characteristic.DELETE_REQUIRES_ALL_NODES)
     return replace(
         spec,
@@ -486,7 +486,7 @@ def _loss_problems(manifest: Manifest, acceptable_loss: PropertyValue) -> list[P
 
 
 def _replica_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
-    """Return a warning for each property of replicas that is set, although the resource type has no replicas."""
+    """Return a warning for each replica property that is set, although the resource type has no replicas."""
     return [
         warning("type_without_replicas", where=f"common.{name}", property=name, type=manifest.name)
         for name, default in _REPLICA_DEFAULTS.items()
@@ -527,7 +527,7 @@ def _delayed_change_warnings(
     ]
     if not waiting:
         return []
-    names, after = ", ".join(waiting), most_active(view, before)  # the remedy restarts one copy
+    names, after = ", ".join(waiting), most_active(view, before)  # the remedy restarts one instance
     return [
         warning("takes_effect_at_next_online", where="properties", resource=view.resource_name(after), properties=names)
     ]

@@ -1,9 +1,8 @@
-"""Begin and end the maintenance of one resource, while people work on it (behaviours 03 §14.2).
+"""Start and end maintenance mode for one resource (behaviours 03 §14.2).
 
-During the maintenance, `resource_host.lifecycle.state_machine` ignores failed health checks of the resource. If the
-resource ends for another reason, it is restarted as usual. The maintenance is valid only under the group's present
-assignment. So the maintenance ends with a move, a failover or a restart of the node. The next change of the group's
-intent removes the old record of the maintenance.
+During maintenance, `resource_host.lifecycle.state_machine` ignores the resource's failed health checks. If the resource
+stops for another reason, it is restarted as usual. Maintenance is valid only under the group's current assignment, so
+it ends with a move, a failover or a node restart. The next change of the group's intent removes the stale record.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ def set_resource_maintenance(
     request: MaintenanceRequest,
     change_context: ChangeContext,
 ) -> Change[ChangeResult]:
-    """Begin, prolong or end the maintenance of a resource. Raises Refused with every problem."""
+    """Start, extend or end the maintenance of a resource. Raises Refused with every problem."""
     problems = request_problems(request, change_context)
     spec = find_resource_or_copy(view, name, problems)
     if spec is None:
@@ -88,7 +87,7 @@ def not_online_problems(view: ClusterView, spec: ResourceSpec, states: frozenset
 
 
 def maintenance_words(maintenance: Maintenance) -> str:
-    """Return who began the maintenance and why, for people."""
+    """Format who started the maintenance, and why."""
     return f"by {maintenance.author}: {maintenance.reason}"
 
 

@@ -1,6 +1,6 @@
 """Commands that restart a group or a resource on its node.
 
-A restart is one request that the owner carries out. So nothing stays offline if the command is interrupted.
+A restart is a single request that the owner executes, so nothing stays offline if the command is interrupted.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from quorate.model.resources.workload import STOPPED_STATES, FailRequest, GroupS
 def restart_group(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Change[ChangeResult]:
-    """Stop all resources of a group and start them again. A group of which nothing runs is only started."""
+    """Stop all resources of a group and start them again. If none is running, just start the group."""
     spec = require(find_group_or_copy, view, name)
     members = view.resources_of.get(spec.id, {})
     if not any(_runs(view, one) for one in members.values()):
@@ -43,7 +43,7 @@ def restart_group(
 def restart_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Change[ChangeResult]:
-    """Stop a resource and start it again, with those that depend on it. If it does not run, it is only started."""
+    """Restart a resource and its dependents. If it is not running, just start it."""
     spec = require(find_resource_or_copy, view, name)
     if not _runs(view, spec) and is_copy(spec.id):
         return group_online(view, spec.group, change_context, ignore_locked=ignore_locked)
@@ -64,7 +64,7 @@ def _restart(
     *,
     ignore_locked: bool,
 ) -> Change[ChangeResult]:
-    """Refuse the restart of what could not start again."""
+    """Request the restart, unless something could not start again afterwards."""
     refuse_all_copies(view, about)
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     intent, assignment, members = view.intent(group.id), assignment_of(view, group.id), view.resources_of[group.id]
@@ -89,9 +89,9 @@ def _restart(
 
 
 def restarted(online: Callable[[str], Condition]) -> Callable[[ClusterView, ChangeResult], Condition]:
-    """Return the maker of the condition that the owner has stopped everything, and that `online` holds again.
+    """Return a factory for the condition that the owner has stopped everything, and that `online` holds again.
 
-    The restart has failed if the group has left its node, also if it runs on another one now.
+    The condition fails if the group has left its node, even if it now runs on another one.
     """
 
     def until(before: ClusterView, done: ChangeResult) -> Condition:

@@ -1,6 +1,7 @@
-"""Refuse a new resource, such as a virtual machine, that the cluster would start although it runs somewhere already.
+"""Refuse a new resource, such as a virtual machine, that the cluster would start although it is already running.
 
-Before a start, only the chosen node looks for a running copy. So all nodes are asked before the resource is created.
+Before a start, only the chosen node checks whether the resource is running. So all nodes are queried before the
+resource is created.
 """
 
 from __future__ import annotations
@@ -16,16 +17,16 @@ from quorate.model.shown_text import listed
 
 
 class Copies(LocalValue):
-    """Names the nodes on which a new resource runs already, and the nodes that are up but have not answered."""
+    """The nodes on which a new resource is already running, and the nodes that are up but did not respond."""
 
     found_on: tuple[str, ...] = ()
     silent: tuple[str, ...] = ()
 
 
 def second_copy_problems(view: ClusterView, group: GroupSpec, owners: tuple[int, ...], copies: Copies) -> list[Problem]:
-    """Return a problem unless the resource is off, or runs only on the node that will start it.
+    """Return a problem unless the resource is not running, or runs only on the node that will start it.
 
-    `owners` has the possible owners of the resource.
+    `owners` are the possible owners of the resource.
     """
     if copies.silent:
         return [error("may_run_already", nodes=listed(copies.silent))]

@@ -18,9 +18,9 @@ MORE_SECRETS_LEVEL: Final = 3
 def secret_problems(
     view: ClusterView, manifest: Manifest, given: Mapping[str, PropertyValue], given_as_secret: Iterable[str]
 ) -> list[Problem]:
-    """Return a problem for each secret that would be stored in clear text, or that an older node would ignore.
+    """Return a problem for each secret that would be stored as plaintext, or that an older node would ignore.
 
-    Refuse such a request before other checks, because their messages can repeat a value that is not secret.
+    Refuse such a request before other validation, whose messages can echo a value that is not marked secret.
     """
     secrets = ", ".join(one.name for one in manifest.properties if one.secret) or "none"
     clear = dict.fromkeys(found.name for found in map(manifest.find, given_as_secret) if found and not found.secret)

@@ -1,8 +1,8 @@
-"""Bring a group online on a given node, in one request (behaviours 03 §6.2).
+"""Start a group on a given node, in one request (behaviours 03 §6.2).
 
-The rules for bringing a group online and for moving it both apply (`control.groups.group`, `control.groups.move`). The
-move and the desired state are written together into one record. The owner starts nothing while a move is requested,
-unless the move waits. So the group does not first come online on its old node.
+The rules for starting a group and for moving it both apply (`control.groups.group`, `control.groups.move`). The move
+and the desired state are written together, in one record. The owner starts nothing while a move is requested, unless
+the move is queued. So the group does not first start on its old node.
 """
 
 from __future__ import annotations
@@ -26,10 +26,7 @@ def group_online_at(
     ignore_locked: bool = False,
     ignore_start_order: bool = False,
 ) -> Change[ChangeResult]:
-    """Bring the group online on a given node.
-
-    Raises Refused with everything that prevents the move or the start.
-    """
+    """Start the group on a given node. Raises Refused with everything that prevents the move or the start."""
     problems: list[Problem] = []
     spec, target = find_group(view, name, problems), find_node(view, to, problems, "to")
     if spec is None or target is None:

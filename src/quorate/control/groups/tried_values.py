@@ -1,4 +1,4 @@
-"""Refuse properties that the program of a resource cannot use on one of its nodes. The API asks the nodes."""
+"""Refuse properties that a resource's program cannot use on one of its nodes. The API queries the nodes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from quorate.model.shown_text import listed
 def tried_values(
     manifest: Manifest, given: Mapping[str, PropertyValue], present: ResourceSpec | None
 ) -> dict[str, PropertyValue] | None:
-    """Return all properties without secrets, as they would be. Return None if they are wrong anyway, or not new."""
+    """Return the resulting non-secret properties for a preflight check, or None if they are invalid or unchanged."""
     former = present.properties if present is not None else {}
     secrets = {one.name for one in manifest.properties if one.secret}
     merged = merged_properties(manifest, former, read_properties(manifest, given))
@@ -31,9 +31,9 @@ def tried_values(
 def value_problems(
     view: ClusterView, manifest: Manifest, answers: Mapping[int, NodeAnswer | None], *, is_new: bool
 ) -> list[Problem]:
-    """Return an error for each reason that nodes have given, and a problem for nodes without an answer (None).
+    """Return an error for each reason that nodes reported, and a problem for nodes that did not respond (None).
 
-    A new resource needs no answers, because its first start shows every fault.
+    A new resource needs no responses, because its first start reveals every fault.
     """
     nodes_by_reason = dict[str, list[str]]()
     for node, answer in answers.items():

@@ -1,8 +1,8 @@
-"""Write the specifications of resources, and the intents of groups and nodes.
+"""Build the transactions that write resource specs, and the intents of groups and nodes.
 
-`core.placement` checks that no rival group runs on the node, and that the node has enough room. Two commands that bring
-groups online at the same time could both pass this check, and together break these rules. Therefore each command guards
-the records that its check has read. If another command changes one of these records first, the check is repeated.
+`core.placement` checks that no conflicting group runs on the node, and that the node has enough capacity. Two commands
+that start groups concurrently could both pass this check, and together break these rules. So each command guards the
+records that its check has read. If another command changes one of them first, the check is repeated.
 """
 
 from __future__ import annotations
@@ -23,10 +23,9 @@ from quorate.model.resources.copies import copy_node, stored_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 MAX_GUARDED_GROUPS: Final = 400
-"""The largest number of other groups that are guarded because they use capacity of the same node.
+"""The maximum number of other groups that are guarded because they use capacity on the same node.
 
-The size of a transaction is limited, and a lack of capacity endangers no data.
-"""
+The size of a transaction is limited, and a lack of capacity endangers no data."""
 
 
 def change_resource_spec(
@@ -36,10 +35,9 @@ def change_resource_spec(
     writes: tuple[Write, ...] = (),
     warnings: tuple[Problem, ...] = (),
 ) -> Change[ChangeResult]:
-    """Return the change that writes the new specification of a resource, and the additional writes.
+    """Build the transaction that writes a resource's new spec, and the additional writes.
 
-    The specification of the group is written again, so that no other command can change the group's resources meanwhile
-    (`lookup.guard_group`).
+    It also rewrites the group's spec, which serializes changes to the group's resources (`lookup.guard_group`).
     """
     group, key = view.groups[changed.group].record, keys.SPEC_RESOURCE + changed.id
     return Change(
@@ -60,14 +58,14 @@ def change_group_intent(
     left: int = 0,
     detail: str = "",
 ) -> Change[ChangeResult]:
-    """Return the change that writes a new intent of a group. The command is about the group or one of its resources.
+    """Build the transaction that writes a group's new intent. `about` is the group or one of its resources.
 
-    With `left`, the group should leave this node.
+    `left` is the node that the group should leave, if any.
     """
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
     other_guards = _placement_guards(view, view.groups[group].record) if verb == "online" else ()
-    if copy_node(group):  # only these requests can be about one copy
+    if copy_node(group):  # only these requests can be about a single instance
         stored = view.intent(stored_id(group))
         others = {own: one for own, one in stored.resource_maintenance.items() if copy_node(own) != copy_node(group)}
         intent = replace(
@@ -96,7 +94,7 @@ def change_node_intent(
     warnings: tuple[Problem, ...] = (),
     guards: tuple[Guard, ...] = (),
 ) -> Change[ChangeResult]:
-    """Return the change that writes a new intent of a node."""
+    """Build the transaction that writes a node's new intent."""
     change = Change(
         guards=(guard_node_intent(view, node.node), *guards),
         writes=(put(f"{keys.INTENT_NODE}{node.node}", intent),),
@@ -106,15 +104,15 @@ def change_node_intent(
 
 
 def guard_node_intent(view: ClusterView, node: int) -> Guard:
-    """Return the guard which requires that the node's intent has not changed."""
+    """Return a guard that the node's intent is unchanged."""
     known = view.node_intents.get(node)
     return guard(f"{keys.INTENT_NODE}{node}", known)
 
 
 def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
-    """Return the guards which require that the check of a group's placement is still valid.
+    """Return guards that the group's placement check still holds.
 
-    The group's owner must not have changed, nor the other groups that the check has read.
+    Neither the group's owner nor the other groups that the check has read may have changed.
     """
     known = view.assignments.get(spec.id)
     if not (spec.demand or spec.anti_affinity_class_names):
@@ -134,9 +132,6 @@ def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
 
 
 def _groups_on(view: ClusterView, node: int) -> list[str]:
-    """Return the groups that the node owns or will own.
-
-    Offline groups are included, because somebody could bring these groups online at the same moment.
-    """
+    """Return the groups that the node owns or will own, including offline ones, which may be started concurrently."""
     owned = (group for group, known in view.assignments.items() if node in (known.record.owner, known.record.to))
     return [group for group in owned if group in view.groups]

@@ -1,1 +1,1 @@
-"""Shows past changes and who made them, and reverts them."""
+"""Show past changes and their authors, and revert them."""

@@ -1,4 +1,4 @@
-"""Add notes to incidents. A note is a part of the record of its incident, so it is deleted with the incident."""
+"""Add notes to incidents. A note is part of its incident's record, so it is deleted with the incident."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from quorate.schema.incidents import NewNote
 
 MAX_CHARACTERS: Final = 2000
 MAX_NOTES: Final = 50
-"""The largest number of notes about one incident. The database limits the size of a record."""
+"""The maximum number of notes per incident, because the store limits the size of a record."""
 
 
 def add_note(view: ClusterView, incident: str, request: NewNote, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Add a note to an incident, with the name of its author and the time.
+    """Add a note to an incident, with its author and time.
 
-    If the newest note is the same, nothing changes, because somebody has sent the request twice.
+    If it equals the newest note, it is taken for a duplicate request and nothing changes.
     """
     found, text = require(find_incident, view, incident), request.text.strip()
     if not 0 < len(text) <= MAX_CHARACTERS:

@@ -1,12 +1,11 @@
-"""List past changes, and show the values of one change or the difference between two revisions (decision 0072).
+"""List past changes, and show the values of one change or the diff between two revisions (decision 0072).
 
-Each change has an audit record, which is written in the same transaction. The changes are sorted by the revision of the
-database, because the times in the records come from several clocks.
+Each change has an audit record, written in the same transaction. Changes are ordered by store revision, because their
+timestamps come from different clocks.
 
-The specifications and the whole history are read at the same revision of the database. To find the specifications of an
-older revision, every later change is undone, the newest first. The cluster also makes changes by itself, for example
-when it finds a network or moves a vote. The former values of such changes are not recorded. `control.history.revert`
-reverts a change.
+The specs and the whole history are read at the same revision. The specs at an older revision are reconstructed by
+undoing every later change, newest first. The cluster also makes changes itself, for example when it discovers a network
+or moves a vote. The previous values of those are not recorded. `control.history.revert` reverts a change.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ READ_LIMIT_S: Final = 15.0
 
 
 class RecordedChange(LocalValue):
-    """One change as the history recorded it: its audit record, and the former and new values."""
+    """One change in the history: its audit record, and the old and new values."""
 
     id: str
     revision: int
@@ -53,7 +52,7 @@ class RecordedChange(LocalValue):
 
 
 class ChangeHistory(LocalValue):
-    """Contains all recorded changes, the newest first, and the present specifications."""
+    """All recorded changes, newest first, and the current specs."""
 
     revision: int
     floor: int
@@ -71,7 +70,7 @@ class ChangeHistory(LocalValue):
         raise Refused([error("change_unknown", where="change", change=quoted(id_or_revision))])
 
     def at(self, revision: int) -> dict[str, Plain]:
-        """Return the specifications as they were at a former revision of the database."""
+        """Return the specs as they were at an earlier store revision."""
         state = dict(self.now)
         for change in self.changes:
             if change.revision <= revision:
@@ -85,9 +84,9 @@ class ChangeHistory(LocalValue):
 
 
 async def read_history(context: Context) -> ChangeHistory:
-    """Read the whole history from the database.
+    """Read the whole history from the store.
 
-    Raises TemporarilyRefused if the database cannot be read, and Refused if a record is damaged.
+    Raises TemporarilyRefused if the store cannot be read, and Refused if a record is corrupt.
     """
     snapshot = await read_store(context, (keys.HISTORY_FLOOR,), ("spec/", keys.AUDIT, keys.PAST), READ_LIMIT_S)
     try:
@@ -120,15 +119,12 @@ def _build_history(snapshot: Snapshot) -> ChangeHistory:
 
 
 async def show_change(context: Context, id_or_revision: str) -> PastChangeView:
-    """Return one change with its former and new values. Raises Refused or TemporarilyRefused."""
+    """Return one change with its old and new values. Raises Refused or TemporarilyRefused."""
     return change_view(context.view, (await read_history(context)).find(id_or_revision))
 
 
 def change_view(view: ClusterView, change: RecordedChange) -> PastChangeView:
-    """Return a change as the API shows it to people.
-
-    Other objects that occur in the change have their present names.
-    """
+    """Return the API view of a change. Other objects in it are shown under their current names."""
     record = change.record
     found = (object_change(view, edit.key, edit.before, edit.after) for edit in change.edits)
     moves = view.planned_moves.get(change.revision)
@@ -201,9 +197,9 @@ def _revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
 
 
 def _names_of(view: ClusterView, about: str) -> set[str]:
-    """Return how the history can name an object, in lower case. A group includes the resources that it has now.
+    """Return the casefolded names and ids under which an object can appear in the history.
 
-    The history has the group of a resource only if necessary.
+    A group includes its current resources. The history qualifies a resource with its group only if necessary.
     """
     spec, group = find_resource(view, about, []) if "/" in about else None, find_group(view, about, [])
     names = (about, spec.id, view.resource_name(spec)) if spec else (about,)
@@ -219,7 +215,7 @@ def _forgotten(revision: int, floor: int) -> Problem:
 
 
 LIMIT_DEFAULT: Final = 50
-"""The number of changes in an answer if the client gives no limit."""
+"""The default page size of the history."""
 
 
 async def list_history(context: Context, part: ListPart, about: str, text: str = "") -> PastChanges:
@@ -235,7 +231,7 @@ async def list_history(context: Context, part: ListPart, about: str, text: str =
     for item in sorted(snapshot.items, key=lambda item: item.mod_revision, reverse=True):
         is_known = before is not None and item.mod_revision >= before
         if not about and not text and (is_known or len(found) >= wanted):
-            total += 1  # nobody needs to read this record
+            total += 1  # only counted, so no need to decode it
             continue
         try:
             record = decode(item.value, AuditRecord, item.key)
@@ -260,7 +256,7 @@ async def list_history(context: Context, part: ListPart, about: str, text: str =
 
 
 def _result(view: ClusterView, change_id: str, revision: int) -> str:
-    """Return what became of the groups that the change moved, or how the drill went that it asked for."""
+    """Return the outcome of the moves or the drill that the change requested."""
     moves, drill = view.planned_moves.get(revision), view.drills.get(change_id)
     if drill is not None:
         return drill_sentence(drill.record)

@@ -1,11 +1,11 @@
-"""Revert a past change. The reversal is checked, guarded and recorded like every other change (decision 0072).
+"""Revert a past change. The revert is validated, guarded and recorded like any other change (decision 0072).
 
-The reversal restores only the fields that the past change touched. So later changes to other fields stay. Ordinary
-commands restore the fields, and refuse what they would refuse an administrator. The commands run one after the other on
-a copy of the replica. The guards and writes of all these commands go into one transaction. Guards on keys that an
-earlier command has written are left out.
+It restores only the fields that the past change touched, so later changes to other fields stay. The fields are restored
+by ordinary commands, which refuse what they would refuse an administrator. The commands run in sequence on a copy of
+the cache, and all their guards and writes go into one transaction. Guards on keys that an earlier command wrote are
+dropped.
 
-At the end, the objects in the copy must be as they were before the past change. The reversal is refused if it contains
+Afterwards, the objects in the copy must be as they were before the past change. The revert is refused if it involves
 something that no command can restore, such as a node's number or a raised functional level.
 """
 
@@ -32,7 +32,7 @@ async def revert_change(
 ) -> ChangeResult:
     """Revert the change with this id or revision.
 
-    Raises the same errors as `execute`. The exception Refused contains all problems that prevent the reversal.
+    Raises the same errors as `execute`. Refused contains all problems that prevent the revert.
     """
     history = await read_history(context)
     past = history.find(id_or_revision)
@@ -51,7 +51,7 @@ def revert(
     *,
     force: bool,
 ) -> Change[ChangeResult]:
-    """Return the change that reverts the past change `past`. Raises Refused if the reversal is not possible."""
+    """Build the transaction that reverts the change `past`. Raises Refused if that is not possible."""
     record = past.record
     if not past.edits:
         if past.left_out:
@@ -106,7 +106,7 @@ def _wanted_object(
 ) -> Plain | None:
     """Return an object as it is now, but with the changed fields as they were before the past change.
 
-    Adds a problem for every later change that the reversal would undo, too.
+    Adds a problem for every later change that the revert would also undo.
     """
     now, kind, name = present_record(view, edit.key), _kind(edit.key), title(edit.key, edit.before, edit.after)
     if edit.before is not None and now is None and edit.after is not None:
@@ -134,7 +134,7 @@ def _wanted_object(
 
 
 def _merged(edit: Edit, now: Plain) -> Plain:
-    """Return the present object, but with the changed fields as they were before the past change."""
+    """Return the current object, but with the changed fields as they were before the past change."""
     before, after, made = edit.before or {}, edit.after or {}, dict(now)
     for field in dict.fromkeys((*before, *after)):
         old, new = before.get(field), after.get(field)
@@ -163,9 +163,9 @@ def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -
     for key, value in wanted.items():
         now = present_record(view, key)
         fields = changed_fields(flatten(key, value), flatten(key, now))
-        if key == keys.SPEC_QUORUM:  # the coordinator forgets the storage after it has removed the vote of the storage
+        if key == keys.SPEC_QUORUM:  # the coordinator clears these fields once it has removed the storage's vote
             fields = tuple(field for field in fields if field not in {"kind", "path", "profile"})
-        elif key == keys.SPEC_CLUSTER:  # the coordinator sets this field when the database has followed the profile
+        elif key == keys.SPEC_CLUSTER:  # the coordinator sets this field once etcd uses the profile
             fields = tuple(field for field in fields if field != "settled_profile")
         if fields or (value is None) != (now is None):
             part = "the creation" if value is None else "the deletion" if now is None else ", ".join(fields)
@@ -179,9 +179,9 @@ def _kind(key: str) -> str:
 
 
 def _later_changes(history: ChangeHistory, past: RecordedChange, key: str) -> str:
-    """Return a short list of the last changes that people made to an object after a past change.
+    """Format the last few changes that users made to an object after a past change.
 
-    The history does not contain changes that the cluster made by itself.
+    The history does not contain changes that the cluster made itself.
     """
     later = [
         f"revision {change.revision} by {change.record.author}"

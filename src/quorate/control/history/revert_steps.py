@@ -69,9 +69,9 @@ Step = Callable[[ClusterView, ChangeContext], Change[ChangeResult]]
 
 
 class WantedState(LocalValue):
-    """Tells how objects should be after the commands.
+    """The state that objects should have after the commands.
 
-    `wanted` contains each object under its database key, or None if the object should not exist.
+    `wanted` maps each store key to its object, or to None if the object should not exist.
     """
 
     view: ClusterView
@@ -79,7 +79,7 @@ class WantedState(LocalValue):
 
 
 def find_steps(target: WantedState) -> Iterator[Step]:
-    """Return the commands that bring the objects into the wanted state, in the order in which they must run."""
+    """Yield the commands that bring the objects into the desired state, in execution order."""
     view = target.view
     to_delete = [key for key, value in target.wanted.items() if value is None and known_record(view, key) is not None]
     back = [key for key, value in target.wanted.items() if value is not None and known_record(view, key) is None]
@@ -149,7 +149,7 @@ def _delete_object(view: ClusterView, key: str) -> Iterator[Step]:
 
 
 def _recreate_object(target: WantedState, record: Value) -> Iterator[Step]:
-    """Return the commands that create a deleted object again, with its former id."""
+    """Yield the commands that recreate a deleted object with its previous id."""
     match record:
         case GroupSpec():
             new = NewGroup(
@@ -347,7 +347,7 @@ def _network(view: ClusterView, now: NetworkSpec, wanted: NetworkSpec) -> Iterat
 
 
 def _checkpoints(own: str, now: tuple[Checkpoint, ...], wanted: tuple[Checkpoint, ...]) -> Iterator[Step]:
-    """Return the commands that restore the checkpoints of a resource, with their former ids.
+    """Yield the commands that restore the checkpoints of a resource, with their previous ids.
 
     The saved files of a removed checkpoint are deleted. The files of a restored checkpoint are saved again later.
     """
@@ -383,18 +383,12 @@ def _differing_entries(now: dict[str, V], wanted: dict[str, V]) -> dict[str, V |
 
 
 def _nodes(view: ClusterView, numbers: tuple[int, ...]) -> tuple[str, ...]:
-    """Return the names of nodes.
-
-    For a node that was removed from the cluster, return its number. The command that gets this number refuses it.
-    """
+    """Return the names of nodes. For a removed node, return its number, which the command then refuses."""
     return tuple(node_name(view, node) if node in view.nodes else str(node) for node in numbers)
 
 
 def _expression(target: WantedState, view: ClusterView, expression: Expression) -> str:
-    """Return the dependency with the present names of resources.
-
-    A deleted resource gets its name from the history.
-    """
+    """Format a dependency with the current names of resources. A deleted resource gets its name from the history."""
 
     def name(own: str) -> str:
         known = view.resources.get(own)

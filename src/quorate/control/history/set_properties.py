@@ -1,6 +1,6 @@
-"""Set properties of several objects in one transaction, or change nothing (PP-08).
+"""Set properties of several objects atomically, in one transaction (PP-08).
 
-The properties of each object are checked by an ordinary command, on a copy of the replica with all earlier changes. The
+An ordinary command validates each object's properties, on a copy of the cache that includes all earlier changes. The
 problems of all objects are collected, each with the name of its object. If there is any problem, nothing is written.
 """
 
@@ -45,7 +45,7 @@ _COMMANDS: Final = {
 def objections_of_types(
     view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest
 ) -> dict[str, list[Problem]]:
-    """Return what the types of resources have against their new properties, by the name of the resource.
+    """Have the resource types validate the new properties, and return the problems by resource name.
 
     This can take seconds, so run it in a thread.
     """
@@ -77,9 +77,9 @@ def set_properties(
     *,
     objections: Mapping[str, list[Problem]] | None = None,
 ) -> Change[ChangeResult]:
-    """Set properties of several objects at once. Raises Refused with every problem of every object.
+    """Set properties of several objects atomically. Raises Refused with every problem of every object.
 
-    `objections` has the result of `objections_of_types`.
+    `objections` is the result of `objections_of_types`.
     """
     problems: list[Problem] = []
     warnings: list[Problem] = []

@@ -1,12 +1,12 @@
-"""Confirm that a node is off (design §4 rule 10, decision 0060).
+"""Confirm that a node is powered off: manual fencing (design §4 rule 10, decision 0060).
 
-The command adds the confirmation to the suspicion in the node's member record. With this confirmation, another node can
-declare the silent node down without further waiting (`core.authority.failure_detection`). A node can also be declared
-down because its lease was over. A person can still confirm later that such a node is off, if groups require a better
-proof (`core.fencing.required_proof`).
+The command adds the confirmation to the suspicion in the node's member record. Another node can then declare the
+unreachable node down without further waiting (`core.authority.failure_detection`). A node can also be declared down
+because its lease expired. An operator can still confirm later that it is off, if groups require a stronger proof
+(`core.fencing.required_proof`).
 
-The transaction requires that the member record has not changed. A living node clears the suspicion, and so changes this
-record. In this case, the confirmation either comes too late and is refused, or is removed together with the suspicion.
+The transaction guards the member record. A live node clears the suspicion, which changes this record. The confirmation
+then either comes too late and is refused, or is removed together with the suspicion.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ from quorate.schema.nodes import ConfirmOffRequest
 def confirm_off(
     view: ClusterView, name: str, request: ConfirmOffRequest, heard: frozenset[int], change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Record that a person has looked and that the silent node is off.
+    """Record that an operator has verified that the unreachable node is powered off.
 
-    `heard` contains the nodes whose heartbeats the answering node receives now.
+    `heard` contains the nodes whose heartbeats the node handling the request currently receives.
     """
     node = require(find_node, view, name)
     member = view.authority.members.get(node.node)
@@ -49,7 +49,7 @@ def confirm_off(
     attestation = Attestation(
         kind="confirmed", by=change_context.author, at=change_context.at, reason=change_context.reason
     )
-    if record.state == "down":  # the node's lease was over, but groups require a better proof
+    if record.state == "down":  # the node's lease expired, but groups require a stronger proof
         wanted = replace(record, proof="confirmed", attestation=attestation)
         detail = f"incarnation {record.incarnation}, already declared down"
     elif attestation_of(record) is not None or record.suspicion is None:
@@ -66,7 +66,7 @@ def _alive_problems(view: ClusterView, node: NodeSpec, record: MemberRecord, hea
     found: list[Problem] = []
     if record.state == "up" and record.suspicion is None:
         found.append(error("node_not_suspected", where="node", node=node.name))
-    # Nodes that were lost together have each last written that they hear the other one.
+    # The last records of nodes that were lost together still say that they hear each other.
     if node.node in heard or any(_hears(view, n, node.node) for n in view.authority.up().keys() & heard):
         found.append(error("node_is_heard", where="node", node=node.name))
     elif record.state == "up" and _is_up_but_silent(view, node.node):
@@ -75,7 +75,7 @@ def _alive_problems(view: ClusterView, node: NodeSpec, record: MemberRecord, hea
 
 
 def _is_up_but_silent(view: ClusterView, node: int) -> bool:
-    """Return True if the node has been up for long although none of its heartbeats arrive.
+    """Return True if the node has stayed up for a long time although none of its heartbeats arrive.
 
     A node that has really failed is soon declared down.
     """
@@ -83,9 +83,9 @@ def _is_up_but_silent(view: ClusterView, node: int) -> bool:
 
 
 def _hears(view: ClusterView, hearer: int, sender: int) -> bool:
-    """Return True if the node `hearer` last wrote that it hears the node `sender` on some network.
+    """Return True if `hearer` last reported that it receives heartbeats from `sender` on some network.
 
-    Only what the hearer wrote in its present incarnation counts.
+    Only a report from its current incarnation counts.
     """
     known, member = view.paths.get(hearer), view.authority.members[hearer].record
     if known is None or known.record.incarnation != member.incarnation:

@@ -1,6 +1,6 @@
-"""Commands that begin and stop drills, and the list of drills (decision 0189).
+"""Commands that start, stop and list drills (decision 0189).
 
-A command only records the request. The coordinator begins the drill after it has checked again that the drill is safe.
+A command only records the request. The coordinator starts the drill after checking again that it is safe.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from quorate.schema.nodes import DrainRequest
 
 
 def requested_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Drill:
-    """Return the record of a requested drill. Raises Refused if its node or resource does not exist."""
+    """Build the record of a requested drill. Raises Refused if its node or resource does not exist."""
     node, resource = 0, ""
     if request.kind == "crash":
         spec = require(find_resource, view, request.target)
@@ -47,7 +47,7 @@ def requested_drill(view: ClusterView, request: NewDrill, change_context: Change
 
 
 def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Record the request for a drill. The coordinator begins it within seconds, if it is still safe."""
+    """Record the request for a drill. The coordinator starts it within seconds, if it is still safe."""
     drill = requested_drill(view, request, change_context)
     if (other := active_drill(view)) is not None:
         raise Refused([error("drill_under_way", where="drill", id=other.id)])
@@ -60,9 +60,9 @@ def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeCont
 def preview_drill(
     view: ClusterView, request: NewDrill, change_context: ChangeContext, objections: Iterable[Problem]
 ) -> Change[ChangeResult]:
-    """Return the change that has the same effects as the drill, for a preview.
+    """Build a transaction with the same effects as the drill, for a preview.
 
-    The objections, because of which the drill would be refused now, become warnings.
+    Violations that would make the cluster refuse the drill now become warnings.
     """
     drill = requested_drill(view, request, change_context)
     writes: tuple[Write, ...]
@@ -79,7 +79,7 @@ def preview_drill(
 
 
 def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Stop a drill that is under way, and undo what it did."""
+    """Stop a running drill, and undo its effects."""
     known = view.drills.get(name)
     if known is None or known.record.state not in ACTIVE:
         raise Refused([error("drill_not_active", where="drill", id=quoted(name))])
@@ -91,7 +91,7 @@ def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> C
 
 
 def drill_ended(own: str) -> Condition:
-    """Return the condition that is done when the drill has succeeded."""
+    """Return a condition that is met when the drill has succeeded."""
 
     def check(view: ClusterView) -> Outcome:
         known = view.drills.get(own)
@@ -103,7 +103,7 @@ def drill_ended(own: str) -> Condition:
 
 
 def list_drills(context: ReadContext) -> DrillList:
-    """Return the recorded drills, the newest first."""
+    """Return the recorded drills, newest first."""
     view = context.view
     found = [_view(view, known.record) for _, known in sorted(view.drills.items(), reverse=True)]
     return DrillList(as_of=as_of(context), drills=tuple(found))

@@ -1,7 +1,7 @@
-"""Remove a node from the cluster for good (behaviours 02 §5.3).
+"""Remove a node from the cluster permanently (behaviours 02 §5.3).
 
-The command only writes the request. The node reads the request and leaves the cluster by itself. Afterwards the
-coordinator removes the node's vote, its member of the database and its records (`core.membership.eviction_steps`).
+The command only writes the request. The node reads it and leaves the cluster. The coordinator then removes the node's
+vote, its etcd member and its records (`core.membership.eviction_steps`).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Switch a node off with its fence devices, because somebody asks for it.
+"""Fence a node on request: power it off with its fence devices.
 
-This gives no proof. The other nodes notice the loss as after any power loss, and then get their own proof.
+This creates no proof. The other nodes detect the loss as after any power failure, and then obtain their own proof.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from quorate.runtime.threads import in_thread
 
 
 def record_request(view: ClusterView, name: str, asked: int, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Write the request into the history. So a node without a majority fences nobody. `asked` is the node that acts."""
+    """Write the request's audit record, so that a node without quorum cannot fence. `asked` is the acting node."""
     node = require(find_node, view, name)
     problems = [] if levels_of(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
     problems += [error("fence_of_own_node", where="node", node=node.name)] if node.node == asked else []
@@ -30,7 +30,7 @@ def record_request(view: ClusterView, name: str, asked: int, change_context: Cha
 
 
 async def call_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:
-    """Try one level of fence devices after the other. Return their failures; nothing if one level has succeeded."""
+    """Try each level of fence devices in turn. Return their failures, or nothing if one level succeeded."""
     problems = list[Problem]()
     for level in levels_of(context.view, node.node):
         for device in level:

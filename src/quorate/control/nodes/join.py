@@ -1,9 +1,8 @@
 """Let a machine join the cluster as a node (design §8).
 
-`enrol` is a command like others, but also gets the record of the token, because the replica has no tokens. The
-transaction requires that this record has not changed. So two machines with the same token cannot both get a number. If
-one machine asks twice, it gets the same number again. After the transaction, a `Signer` signs the certificates of the
-new node.
+`enrol` is an ordinary command, except that it also gets the token's record, because tokens are not cached. The
+transaction guards this record, so two machines with the same token cannot both get a number. A machine that repeats its
+request gets the same number again. After the transaction, a `Signer` signs the new node's certificates.
 """
 
 from __future__ import annotations
@@ -33,14 +32,14 @@ from quorate.wire.join_token import SECRET_BYTES, secret_hash
 
 MAX_NODES: Final = 64
 CLOCK_DIFFERENCE_LIMIT_S: Final = 23 * 3600
-"""A new certificate is valid from 24 hours before it was signed. With a larger difference, a node refuses it."""
+"""The maximum clock skew. A new certificate is backdated by 24 hours, so with more skew a node would reject it."""
 LATEST_TIME_S: Final = 2e11
-"""Python cannot show a time after the year 9999."""
+"""Python cannot format a time after the year 9999."""
 LARGEST_PORT: Final = 65_535
 
 
 class Enrolled(Value, frozen=True, kw_only=True):
-    """Tells a machine that has joined which node it is now, and to which cluster it belongs."""
+    """The result of a join: the new node's spec, its cluster, and all nodes."""
 
     node: NodeSpec
     cluster: ClusterSpec
@@ -48,7 +47,7 @@ class Enrolled(Value, frozen=True, kw_only=True):
 
 
 def token_key(secret_hex: str) -> str:
-    """Return the database key under which the record of the token with this secret is stored."""
+    """Return the store key of the record of the token with this secret."""
     try:
         secret = bytes.fromhex(secret_hex)
     except ValueError:
@@ -63,7 +62,7 @@ def enrol(
     key_hash: str | None,
     change_context: ChangeContext,
 ) -> Change[Enrolled]:
-    """Make the machine a node, and give it a number. Raises Refused with everything that prevents the join."""
+    """Enroll the machine as a node, and assign its number. Raises Refused with everything that prevents the join."""
     cluster = view.cluster
     if cluster is None:
         raise Refused([error("cluster_not_formed")])
@@ -73,7 +72,7 @@ def enrol(
         if known is None:
             raise Refused([error("token_of_removed_node", where="token")])
         if 0 < record.keys_number < newest_key_number(view):
-            # The answer contains the shared keys. An evicted node could repeat a request that it has once answered.
+            # The response contains the shared keys, and an evicted node could replay a request that it once handled.
             raise Refused([error("token_refused", where="token")])
         return no_change(_enrolled(view, cluster.record, known.record))
     author, request = author_guards(view, record, change_context.at_s), with_found_networks(cluster.record, request)
@@ -92,7 +91,7 @@ def enrol(
         addresses={network: value.partition("/")[0] for network, value in request.networks.items()},
         fabric_address=fabric,
         public_key=key_hash or "",
-        votes=0,  # the node gets its vote when its member has caught up
+        votes=0,  # the node gets its vote when its etcd member has caught up
         api_port=request.api_port,
         heartbeat_port=request.heartbeat_port,
         client_port=request.client_port,
@@ -110,7 +109,7 @@ def enrol(
 
 
 def author_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[Guard, ...]:
-    """Return the guards that the author of an unused token still has access. Raises Refused if the access has ended."""
+    """Return guards that the author of an unused token still has access. Raises Refused if not."""
     if not token.credential:
         return ()
     found = valid_credentials(view, at_s).get(token.credential)
@@ -120,7 +119,7 @@ def author_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[G
 
 
 def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Problem]:
-    """Return problems if the token has expired at `at_s`, or if the machine's clock shows a very different time."""
+    """Return problems if the token has expired at `at_s`, or if the machine's clock is too far off."""
     problems = []
     if token.expires_s < at_s:
         problems.append(error("token_expired", where="token", at=utc_text(token.expires_s), now=utc_text(at_s)))
@@ -153,12 +152,12 @@ def check_token(
     """Return the record of the token. Raises Refused if the caller may not use the token for this purpose."""
     record = decode(token.value, TokenRecord, token.key) if token is not None else None
     if record is None or token is None or (record.used_by and record.used_by != key_hash):
-        # Unknown and used tokens get the same answer, so that a stranger learns nothing by guessing tokens.
+        # Unknown and used tokens get the same response, so that guessing tokens reveals nothing.
         raise Refused([error("token_refused", where="token")])
     if record.revoked_at and not record.used_by:
         raise Refused([error("token_revoked", where="token", at=record.revoked_at)])
     if not record.used_by and 0 < record.keys_number < newest_key_number(view):
-        # An evicted machine may know the token: it can have made it, or a joining machine can have asked it first.
+        # An evicted machine may know the token: it may have created it, or a joining machine may have sent it there.
         raise Refused([error("token_older_than_keys", where="token")])
     if record.use != use:
         if record.use == "node":
@@ -232,7 +231,7 @@ def _delay_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> lis
 
 
 def _port_problems(request: EnrolmentRequest) -> list[Problem]:
-    """Return a problem for each port that no machine can have."""
+    """Return a problem for each port number that is out of range."""
     ports = {name: getattr(request, name) for name in ("api_port", "heartbeat_port", "client_port", "peer_port")}
     return [error("port_range", where=name, port=port) for name, port in ports.items() if not 0 < port <= LARGEST_PORT]
 

@@ -1,9 +1,9 @@
-"""Check the addresses of a joining machine, and find the new networks to which it is connected.
+"""Validate the addresses of a joining machine, and detect the new networks that it is connected to.
 
-Usually the machine has an address on every network that the nodes use among themselves. But a machine can also be in
-other subnets and be reached through routers (`core.authority.heartbeat_intervals`). Such a machine names its own
-networks, and can only join a cluster without fabric addresses. The database of such a cluster uses the ordinary
-addresses, because routers know the way to them.
+Usually the machine has an address on every network that the nodes use among themselves. But it can also be in other
+subnets, reached through routers (`core.authority.heartbeat_intervals`). Such a machine names its own networks, and can
+only join a cluster without fabric addresses. In such a cluster, etcd uses the ordinary addresses, because they are
+routable.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from quorate.model.topology import NetworkSpec
 
 
 def with_found_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
-    """Return the request with the machine's address on each network between the nodes that it has not named."""
+    """Return the request with the machine's address added for each cluster network that it has not named."""
     found = dict(request.networks)
     for network, prefix in cluster.networks.items():
         for given in request.addresses:
@@ -45,7 +45,7 @@ def network_problems(view: ClusterView, cluster: ClusterSpec, networks: dict[str
         if given is None and new_addresses:
             continue  # the machine is in other subnets, and is reached through routers
         if given is None and (network in optional or network not in cluster.networks):
-            continue  # if the machine has an address there, the cluster finds it later
+            continue  # if the machine has an address there, the cluster discovers it later
         where, length = f"network.{network}", prefix.partition("/")[2]
         if given is None:
             problems.append(error("network_missing", where=where, network=network, prefix=prefix))
@@ -86,8 +86,7 @@ def _addresses_on_new_networks(
 ) -> dict[str, Interface]:
     """Return the machine's addresses on networks that the cluster does not have yet.
 
-    A cluster with fabric addresses accepts no such networks. Routers know the way to subnets, but not to fabric
-    addresses.
+    A cluster with fabric addresses accepts no such networks, because fabric addresses are not routable.
     """
     if cluster.fabric_prefix:
         return {}

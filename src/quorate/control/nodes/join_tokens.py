@@ -1,7 +1,7 @@
-"""Create, list and revoke tokens (design §8). `control.nodes.join` lets machines join with these tokens.
+"""Create, list and revoke join tokens (design §8). `control.nodes.join` lets machines join with them.
 
-The database stores a token under the hash of its secret. The token's id is the beginning of this hash, and nobody can
-join with the id. The replica has no tokens, so these functions read them from the database.
+A token is stored under the hash of its secret. Its id is a prefix of this hash, and cannot be used to join. Tokens are
+not cached, so these functions read them from the store.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def create_token(
 ) -> Change[NewToken]:
     """Create a token with which one machine can join. The token contains the API addresses of all nodes.
 
-    `credential` is what gives the author access. The token ends with it.
+    `credential` is the author's credential. The token is valid only while that is.
     """
     hours = request.hours
     if not 1 <= hours <= MAX_TOKEN_HOURS:
@@ -68,7 +68,7 @@ def create_token(
 async def list_tokens(context: Context) -> TokenList:
     """Return every token that the cluster still has on record.
 
-    Raises TemporarilyRefused if the database cannot be read.
+    Raises TemporarilyRefused if the store is unavailable.
     """
     stored = await read_store(context, prefixes=(keys.TOKEN,))
     now_s = context.wall_time_s()
@@ -78,10 +78,9 @@ async def list_tokens(context: Context) -> TokenList:
 
 
 async def stored_key(context: Context, id_begins: str) -> str:
-    """Return the database key of the only token whose id begins with this text.
+    """Return the store key of the only token whose id has this prefix.
 
-    Raises Refused if there is no such token, or more than one. Raises TemporarilyRefused if the database cannot be
-    read.
+    Raises Refused if there is no such token, or more than one. Raises TemporarilyRefused if the store cannot be read.
     """
     stored = await read_store(context, prefixes=(keys.TOKEN,))
     names = {item.key.removeprefix(keys.TOKEN)[:ID_LETTERS]: item.key for item in stored.items}

@@ -1,6 +1,6 @@
-"""Let a machine become a witness host of the cluster (design §3), and decide how long it gets the shared keys.
+"""Enroll a machine as a witness host (design §3), and decide for how long it receives the shared keys.
 
-One witness host can give a vote to each of many clusters. A cluster uses the vote only after `quorum set --witness`.
+One witness host can provide a vote to each of many clusters. A cluster uses the vote only after `quorum set --witness`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from quorate.model.versions import RELEASE, VERSION
 
 
 class WitnessedCluster(Value, frozen=True, kw_only=True):
-    """Tells a new witness host which cluster it is a witness for."""
+    """The result of enrolling a witness host: the cluster that it now serves."""
 
     cluster_id: str
     cluster_name: str
@@ -42,8 +42,8 @@ def enrol_witness(
 ) -> Change[WitnessedCluster]:
     """Record a new witness host, and mark its token as used.
 
-    Raises Refused with everything that prevents the machine from becoming a witness host. If the same machine asks
-    again, it gets the same answer.
+    Raises Refused with everything that prevents the enrollment. A machine that repeats its request gets the same
+    response.
     """
     if view.cluster is None:
         raise Refused([error("cluster_not_formed")])
@@ -83,7 +83,7 @@ def enrol_witness(
     enrolled = EnrolledWitness(
         name=request.name, address=request.address, peer_port=request.peer_port, keys_number=newest_key_number(view)
     )
-    # A former witness host with this address is another machine, or this machine with a key that it has lost.
+    # A previous witness host with this address is another machine, or this one with a key that it has lost.
     replaced = [
         keys.WITNESS + other
         for other, known in view.witnesses.items()
@@ -117,7 +117,7 @@ def witnessed_node(spec: NodeSpec) -> WitnessedNode:
 def record_keys(
     view: ClusterView, key_hash: str | None, key_fact: KeyFact, change_context: ChangeContext
 ) -> Change[EnrolledWitness]:
-    """Record how far a witness host is with the replacement of the shared keys.
+    """Record a witness host's progress in rotating the shared keys.
 
     Raises Refused if the machine is not a witness host of this cluster.
     """
@@ -140,9 +140,9 @@ def is_used_witness(view: ClusterView, key_hash: str) -> bool:
 
 
 def _gets_keys(view: ClusterView, witness: EnrolledWitness) -> bool:
-    """Return True if a witness host gets the present shared keys, which give access to the database.
+    """Return True if a witness host may receive the current shared keys, which give access to the store.
 
-    A machine that is no longer the witness host, or never was, loses its access when the shared keys are next replaced.
+    A machine that is no longer the witness host, or never was, loses its access at the next key rotation.
     """
     spec = view.quorum_spec
     votes = bool(spec.member) or spec.model in MEMBER_MODELS

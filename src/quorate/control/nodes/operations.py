@@ -1,6 +1,6 @@
-"""List the operations that are under way, and cancel one of them by its id.
+"""List long-running operations, and cancel one by its id.
 
-An operation lasts longer than the request that began it. Its id is in the answer to that request, and is the id of the
+An operation outlasts the request that started it. Its id is in the response to that request, and is also the id of the
 change in the history.
 """
 
@@ -26,7 +26,7 @@ from quorate.schema.nodes import ResumeRequest
 
 
 def list_operations(context: Context) -> OperationList:
-    """Return the operations that are under way, the oldest first."""
+    """Return the operations in progress, oldest first."""
     found = sorted(_under_way(context.view), key=lambda one: one.id)
     return OperationList(as_of=as_of(context), operations=tuple(found))
 
@@ -81,8 +81,8 @@ def _operation(
 def cancel_operation(view: ClusterView, operation: str, change_context: ChangeContext) -> Change[ChangeResult]:
     """Cancel the operation with this id: a move, a drain, or an eviction whose node still has groups.
 
-    One change can have moved several groups. Then all of them have the same id, and all moves are cancelled. Raise
-    Refused if no such operation is under way, or if it cannot be cancelled.
+    One change can move several groups. They then share the id, and all their moves are canceled. Raises Refused if no
+    such operation is in progress, or if it cannot be canceled.
     """
     found = [one for one in _under_way(view) if one.id == operation]
     if not found:

@@ -31,7 +31,7 @@ from quorate.schema.nodes import DrainRequest, ResumeRequest
 
 
 def pause_node(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Pause a node. A paused node takes no new groups, but its own groups run on."""
+    """Pause a node. A paused node takes no new groups, but its own groups keep running."""
     node = require(find_node, view, name)
     intent = view.node_intent(node.node)
     if intent.paused:
@@ -69,7 +69,7 @@ def resume_node(
     )
     if replace(intent, failback_after_drain="") == replace(wanted, failback_after_drain="") and not back:
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
-    # An eviction can be cancelled only while the node is up. The vote of a node that is down may already be removed.
+    # An eviction can be canceled only while the node is up: a down node's vote may already be removed.
     guards = (guard(keys.member(node.node), member),) if intent.eviction and member else ()
     return change_node_intent(view, node, wanted, change_context, "resume", guards=guards)
 
@@ -115,9 +115,9 @@ RECORDING_PROBLEMS: Final = {
 
 
 def rename_node(view: ClusterView, name: str, request: NewName, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Give a node another name.
+    """Rename a node.
 
-    Nodes know each other by number and address. Properties of resources that name the node get the new name.
+    Nodes identify each other by number and address. Resource properties that refer to the node are updated.
     """
     problems: list[Problem] = []
     node = find_node(view, name, problems)
@@ -148,7 +148,7 @@ def stop_node(view: ClusterView, name: str, change_context: ChangeContext) -> Ch
 
 
 def restart_node(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Stop a node cleanly, and let it start again with the version that is installed on its machine."""
+    """Stop a node cleanly, and restart it with the version that is installed on its machine."""
     node = _node_that_is_up(view, name)
     if not software_of(view, node.node).can_restart:
         raise Refused([error("node_cannot_restart", where="node", node=node.name)])
@@ -178,7 +178,7 @@ def _stop(view: ClusterView, node: NodeSpec, change_context: ChangeContext, *, r
 
 
 def answer_unrecorded_stop(view: ClusterView, node: int, problems: tuple[Problem, ...]) -> ChangeResponse:
-    """Return the answer to a request to stop a node, if the stop cannot be recorded but happens anyway.
+    """Build the response to a node stop that cannot be recorded, but happens anyway.
 
     Raises Refused if the problems forbid the stop itself.
     """
@@ -193,7 +193,7 @@ def answer_unrecorded_stop(view: ClusterView, node: int, problems: tuple[Problem
 def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...]:
     """Return a warning if the cluster would have too few votes without this node (behaviours 02 §7.4).
 
-    Such a warning does not prevent the stop of the node, because the administrator asked for it.
+    It is only a warning, because the administrator requested the stop.
     """
     voters = view.authority.voters
     left = voters & voters_left_after(view, {node.node})  # the remaining voters, including the quorum resource

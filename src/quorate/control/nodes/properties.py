@@ -1,11 +1,11 @@
-"""Set the weight of a node (NodeWeight, behaviours 02 §8.6), its place, and its other properties.
+"""Set the weight of a node (NodeWeight, behaviours 02 §8.6), its fault domains, and its other properties.
 
-The weight says if the node may vote. After a change of the weight, the coordinator changes the votes, and checks each
-step again (`core.quorum.votes`). `core.authority.heartbeat_intervals` describes the effect of the site.
+The weight says whether the node may vote. After it changes, the coordinator adjusts the votes, and checks each step
+again (`core.quorum.votes`). `core.authority.heartbeat_intervals` describes the effect of the site.
 
 A new weight is refused if the remaining votes could not commit a change. Nodes that are already losing their vote do
-not count as remaining. The transaction requires that no node's record has changed. Without this requirement, two
-commands at the same time could each rely on the vote that the other one removes.
+not count. The transaction guards every node's record. Otherwise two concurrent commands could each rely on the vote
+that the other removes.
 """
 
 from __future__ import annotations
@@ -88,10 +88,10 @@ def weight_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
 
 
 def _place_node(view: ClusterView, wanted: NodeSpec, *, site_given: bool, problems: list[Problem]) -> NodeSpec:
-    """Return the specification of a node with all fault domains that contain it.
+    """Return a node's spec with the full path of fault domains that contain it.
 
-    If only a rack or a chassis is given, the node gets the fault domains that contain it, too. Adds a problem if one of
-    the fault domains is in another place, because each stays in one place (decision 0187).
+    If only a rack or chassis is given, its parents are added. Adds a problem if one of the fault domains already has
+    another parent, because each has only one (decision 0187).
     """
     domains = fault_domains(view, without=wanted.node)
     inner = wanted.fault_domain

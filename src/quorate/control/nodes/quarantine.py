@@ -1,4 +1,4 @@
-"""The command that ends the quarantine of a node. `core.membership.quarantine` decides when it begins."""
+"""The command that ends the quarantine of a node. `core.membership.quarantine` decides when it starts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from quorate.model.records import guard
 
 
 def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Clear the recorded failures of a node, so that the cluster can admit the node at once. See behaviours 02 §6."""
+    """Clear the recorded failures of a node, so that it can be admitted immediately (behaviours 02 §6)."""
     node = require(find_node, view, name)
     known = view.node_failures.get(node.node)
     done = ChangeResult(id=str(node.node), name=node.name)

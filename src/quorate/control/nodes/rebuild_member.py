@@ -1,9 +1,9 @@
-"""Create a node's member of the database again, from the data of the other members (decision 0077).
+"""Rebuild a node's etcd member from the data of the other members (decision 0077).
 
 The command only writes the request. The coordinator removes the node's vote and its old member (`core.quorum.votes`).
-The node then archives the folder of the old member and joins the database again (`node.etcd.member`). The damaged
-folder is not repaired, but renamed and kept. The new member gets all data from the other members. So a majority of the
-votes must work without the old member.
+The node then archives the old member's data directory and rejoins etcd (`node.etcd.member`). The corrupt directory is
+not repaired, but renamed and kept. The new member gets all data from the others, so a majority of the votes must work
+without the old member.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from quorate.schema.nodes import RebuildRequest
 def rebuild_member(
     view: ClusterView, name: str, request: RebuildRequest, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Request that a node's member of the database is created again from the data of the other members."""
+    """Request that a node's etcd member be rebuilt from the data of the other members."""
     node = require(find_node, view, name)
     intent = view.node_intent(node.node)
     if intent.rebuild:
@@ -69,7 +69,7 @@ def _problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem
 
 
 def node_rebuilt(node: int) -> Condition:
-    """Return the condition that is done when the node's new member of the database has a vote and works."""
+    """Return a condition that is met when the node's new etcd member has a vote and is healthy."""
 
     def check(view: ClusterView) -> Outcome:
         known = view.nodes.get(node)
@@ -82,15 +82,15 @@ def node_rebuilt(node: int) -> Condition:
 
 
 def older_problem(name: str, what: str) -> Problem:
-    """Return the problem that a member must not run, because its disk contains older data than before.
+    """Return the problem that an etcd member must not run, because its disk has older data than before.
 
-    The node itself reports this problem when it does not reach the database.
+    The node reports this problem itself when it cannot reach the store.
     """
     return error("store_member_older", where="store", node=name, why=what)
 
 
 def failing_problem(name: str, fact: MemberFact) -> Problem:
-    """Return the problem that describes why a member of the database does not work."""
+    """Return the problem that describes why an etcd member is failing."""
     where, why = f"node.{name}", fact.detail or "no answer"
     if fact.port:
         return error("store_port_taken", where=where, node=name, why=why, port=fact.port)
@@ -104,13 +104,13 @@ def failing_problem(name: str, fact: MemberFact) -> Problem:
 
 
 def task_problem(name: str, failed_tasks: Mapping[str, str]) -> Problem:
-    """Return the problem of a node whose background tasks have failed. The values are the classes of the errors."""
+    """Return the problem of a node whose background tasks have failed. `failed_tasks` maps them to error classes."""
     tasks = ", ".join(f"{task} ({kind})" for task, kind in failed_tasks.items())
     return warning("tasks_failed", where=f"node.{name}", node=name, tasks=tasks)
 
 
 def member_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each member of the database that fails, is being created again, or has a bad disk."""
+    """Return a problem for each etcd member that is failing, is being rebuilt, or has a bad disk."""
     found = []
     for node, known in sorted(view.nodes.items()):
         name, fact = known.record.name, view.store_member_fact(node)

@@ -1,7 +1,6 @@
-"""Replace the programs of a node by the installed version, while its groups run on (decision 0194).
+"""Upgrade a node in place to the installed version, while its groups keep running (decision 0194).
 
-The command only writes the request. The node carries it out itself, when it is its turn
-(`core.membership.upgrade_order`).
+The command only writes the request. The node executes it when its turn comes (`core.membership.upgrade_order`).
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from quorate.model.problems import Problem, Refused, error, warning
 
 
 def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Request that the node continues with the installed version of its programs. All its groups stay online."""
+    """Request that the node switch to the installed version. All its groups stay online."""
     node = require(find_node, view, name)
     member = view.authority.up().get(node.node)
     if member is None:
@@ -40,10 +39,7 @@ def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) ->
 
 
 def node_upgraded(node: int) -> Condition:
-    """Return the condition that is done when the node runs the installed version.
-
-    The condition has failed if the node keeps its former version.
-    """
+    """Return a condition that is met when the node runs the installed version. It fails if the upgrade does."""
 
     def check(view: ClusterView) -> Outcome:
         if node not in view.authority.up():
@@ -58,7 +54,7 @@ def node_upgraded(node: int) -> Condition:
 
 
 def upgrade_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each node whose upgrade has failed, or whose member does not run the installed etcd."""
+    """Return a problem for each node whose upgrade failed, or whose etcd member does not run the installed etcd."""
     found = []
     for node in sorted(view.authority.up() & view.nodes.keys()):
         if why := software_of(view, node).upgrade_problem:

@@ -1,1 +1,1 @@
-"""Answers questions about the cluster with its state, explanations, forecasts and lists."""
+"""Read-only queries about the cluster: status, explanations, forecasts and lists."""

@@ -1,4 +1,4 @@
-"""Show for each group how long it worked in a month, and why it did not work (decision 0188)."""
+"""Show each group's uptime in a month, and the causes of its downtime (decision 0188)."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ MONTH_PATTERN: Final = "^20[0-9]{2}-(0[1-9]|1[0-2])$"
 
 
 async def list_availability(context: Context, month: str | None) -> AvailabilityList:
-    """Return the availability of all groups in a month, such as 2026-12. None means the present month.
+    """Return the availability of all groups in a month, such as 2026-12. None means the current month.
 
-    Raises Refused if the text is not a month, and TemporarilyRefused if the database cannot be read.
+    Raises Refused if the text is not a month, and TemporarilyRefused if the store cannot be read.
     """
     view, now_s = context.view, context.wall_time_s()
     zone = zone_of(view.cluster_spec.time_zone)
@@ -40,7 +40,7 @@ async def list_availability(context: Context, month: str | None) -> Availability
         if known is None:
             continue
         record = decode(item.value, GroupAvailability, item.key)
-        if record.open is not None:  # count the present interruption until now
+        if record.open is not None:  # count the ongoing interruption up to now
             record = with_interruption(record, record.open, now_s, month_of)
         span_s = max(0.0, min(end_s, now_s) - max(begin_s, record.first_s))
         if span_s:

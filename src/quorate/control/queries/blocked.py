@@ -1,7 +1,6 @@
-"""Find what the cluster deliberately does not do, for the problems that `status` shows.
+"""Find actions that the cluster is deliberately holding back, for the problems that `status` shows.
 
-Groups wait for a proof, resources do not stop, or the cluster has suspended failover. Each problem says what would end
-the wait.
+Groups wait for a proof, resources do not stop, or failover is suspended. Each problem says what would end the wait.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
 def proof_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each group that waits for a proof.
 
-    Also return a warning for each group whose required proof only a person could give.
+    Also return a warning for each group whose required proof only an operator could give.
     """
     found: list[Problem] = []
     for group, known in sorted(view.groups.items(), key=lambda entry: entry[1].record.name):
@@ -88,7 +87,7 @@ def leftover_problems(view: ClusterView) -> list[Problem]:
 
 
 def unmanaged_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each server that somebody has started outside the cluster."""
+    """Return a problem for each server that was started outside the cluster's control."""
     nodes = sorted(view.servers.keys() & view.authority.up())
     return [one for node in nodes for one in server_problems(servers_report(view, node), node_name(view, node))]
 
@@ -109,13 +108,13 @@ def fence_problems(view: ClusterView) -> list[Problem]:
 
 
 def ending_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each node that cannot join again, because something of its resources does not stop."""
+    """Return a problem for each node that cannot rejoin, because some of its resources do not stop."""
     names = (node_name(view, node) for node in sorted(view.ending_nodes))
     return [error("node_cannot_stop_resources", where=f"node.{name}", node=name) for name in names]
 
 
 def stalled_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each node that keeps its lease, while nothing restarts or reports its resources."""
+    """Return a problem for each node that keeps its lease while its daemon is stalled."""
     names = (node_name(view, node) for node in sorted(view.authority.up().keys() & set(view.stalled_services)))
     return [error("node_daemon_stalled", where=f"node.{name}", node=name) for name in names]
 

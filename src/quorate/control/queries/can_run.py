@@ -1,7 +1,8 @@
-"""Show if the nodes could run a resource that does not exist yet (decision 0184).
+"""Preflight check: show whether the nodes could run a resource that does not exist yet (decision 0184).
 
-Each resource type knows what its resources need, and checks that on each node. The API asks the nodes, and passes their
-answers to this module. Only the cluster knows which addresses it uses itself, also while they are offline.
+Each resource type knows what its resources need, and checks that on each node. The API queries the nodes, and passes
+their responses to this module. The module itself checks for address conflicts, because only the cluster knows the
+addresses of offline resources.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from quorate.model.shown_text import listed
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest, CheckView
 
 MOST_NAMED: Final = 5
-"""At most so many nodes are named in a sentence."""
+"""The maximum number of nodes that are named in a sentence."""
 NEGATIONS: Final = {
     " there is a ": " there is no ",
     " there is an ": " there is no ",
@@ -39,9 +40,9 @@ NEGATIONS: Final = {
 
 
 def question_about(context: Context, request: CanRunRequest) -> tuple[NodeQuestion, tuple[NodeSpec, ...]]:
-    """Return the question for each node, and the possible owners that are up. Raise Refused.
+    """Build the preflight request, and return it with the possible owners that are up. Raises Refused.
 
-    The question has no secrets, because no check needs them.
+    The request contains no secrets, because no check needs them.
     """
     view, problems = context.view, list[Problem]()
     manifest = context.types.find(request.type)
@@ -60,7 +61,7 @@ def question_about(context: Context, request: CanRunRequest) -> tuple[NodeQuesti
 def show_checks(
     context: Context, request: CanRunRequest, question: NodeQuestion, answers: Mapping[int, NodeAnswer | None]
 ) -> CanRunAnswer:
-    """Return what the nodes have answered, as one result for each check. None stands for a node without an answer."""
+    """Merge the nodes' responses into one result per check. None stands for a node that did not respond."""
     view = context.view
     silent = tuple(node_name(view, node) for node, answer in answers.items() if answer is None)
     heard = {node_name(view, node): answer for node, answer in answers.items() if answer is not None}
@@ -74,13 +75,13 @@ def show_checks(
     checks = [_view(results, asked) for results in found.values() if results]
     manifest = context.types.find(question.type)
     for taken in _taken_addresses(context, manifest, question) if manifest is not None else ():
-        # The cluster names the owner. The nodes could at best name a hardware address.
+        # The cluster can name the owner. The nodes could at best name a MAC address.
         checks = [one for one in checks if not (one.is_shared and one.property == taken.property)] + [taken]
     return CanRunAnswer(as_of=as_of(context), checks=tuple(checks), silent=silent)
 
 
 class _Asked(LocalValue):
-    """The nodes that have answered, for use in sentences."""
+    """The nodes that have responded, for use in sentences."""
 
     count: int
     noun: str
@@ -142,7 +143,7 @@ def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
 
 
 def _negated(words: str, not_on: str, fails_on: str) -> str:
-    """Return the sentence that a check has failed. It names the nodes in one of two ways."""
+    """Negate the sentence of a check that has failed. It names the nodes in one of two ways."""
     for verb, negated in NEGATIONS.items():
         if verb in f" {words} ":
             return f"{f' {words} '.replace(verb, negated, 1).strip()} on {not_on}"
@@ -163,7 +164,7 @@ def _places(passed: Sequence[str], failed: Mapping[str, str], asked: _Asked) -> 
 def _taken_addresses(context: Context, manifest: Manifest, question: NodeQuestion) -> list[CheckView]:
     """Return a result for each address of the new resource that the cluster already uses."""
     if manifest.resource_class is not ResourceClass.NETWORK:
-        return []  # the type does not bring addresses online, but only names them
+        return []  # the type only refers to addresses, and does not configure them
     names = [one.name for one in manifest.properties if one.form is PropertyForm.IP_ADDRESS]
     given = {name: ipaddress.ip_address(str(value)) for name in names if (value := question.properties[name])}
     return [
@@ -194,7 +195,7 @@ def _owner_of(context: Context, address: str) -> str:
 
 
 def _normal(value: object) -> str:
-    """Return an address in its short form, or an empty text if the value is not an address."""
+    """Return an IP address in its canonical form, or "" if the value is not an address."""
     try:
         return str(ipaddress.ip_address(value)) if isinstance(value, str) else ""
     except ValueError:

@@ -1,7 +1,7 @@
-"""Describe the whole cluster in metrics: quorum, nodes, groups, resources, and the availability of each group.
+"""Cluster-wide metrics: quorum, nodes, groups, resources, and the availability of each group.
 
-Only one node describes the cluster, so that nothing is counted twice: the coordinator. A node that hears no coordinator
-describes the cluster itself. So the outage is visible if the cluster has lost its quorum.
+Only the coordinator exports them, so that nothing is counted twice. A node that hears no coordinator exports them
+itself, so that the outage is visible if the cluster has lost its quorum.
 """
 
 from __future__ import annotations
@@ -29,17 +29,17 @@ from quorate.model.resources.copies import stored_id
 
 
 def describes_cluster(context: Context) -> bool:
-    """Return True if this node is the coordinator, or hears no coordinator."""
+    """Return True if this node is the coordinator, or receives no heartbeats from one."""
     report = context.report()
     heard = report.heard if report is not None else ()
     return context.leads() or not any(one.acting and not one.silent for one in heard)
 
 
 def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: bool) -> Iterator[Metric]:
-    """Yield all metrics that describe the whole cluster.
+    """Yield all cluster-wide metrics.
 
     `heard` contains this node and all nodes whose heartbeats arrive here. Without a valid lease, no group runs on this
-    node, and the node does not know which groups run elsewhere. So all groups then count as unavailable.
+    node, and it does not know which groups run elsewhere. So all groups then count as unavailable.
     """
     view = context.view
     if view.cluster is None:
@@ -59,7 +59,7 @@ def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: b
 
 def _quorum_metrics(context: ReadContext, heard: frozenset[int]) -> Iterator[Metric]:
     now, is_answering = quorum_status(context.view), context.replica_age_s() < SILENT_S
-    # If the database is silent, its records are old, and only heartbeats show who is up.
+    # If the store is unreachable, its records are stale, and only heartbeats show which nodes are up.
     up = now.up if is_answering else now.up & (heard | {QUORUM_VOTER})
     yield GaugeMetricFamily(
         "quorate_cluster_has_quorum",
@@ -158,7 +158,7 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
 
 
 def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metric]:
-    """Yield the states of all nodes with their groups, or of those in `only`: without a lease, the rest is outdated."""
+    """Yield the states of all nodes and their groups, or only of `only`: without a lease, the rest is stale."""
     view, wall_s = context.view, context.wall_time_s()
     names = {node: node_name(view, node) for node in view.nodes if only is None or node in only}
     nodes = GaugeMetricFamily("quorate_cluster_node_state", "1 for the state of the node.", labels=("node", "state"))
@@ -176,7 +176,7 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
         copies.add_metric((spec.name,), len(working_nodes(view, spec.id)))
     for group, known in view.groups.items():
         if known.record.has_copies and view.copies.get(group):
-            continue  # each copy has a line with the name of the group, and with its node as the owner
+            continue  # each instance has its own series, with the group's name and its node as the owner
         name, assignment = view.group_name(stored_id(group)), assignment_of(view, group)
         owner = names.get(assignment.owner, "") if assignment is not None else ""
         if only is not None and not owner:

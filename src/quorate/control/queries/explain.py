@@ -1,7 +1,7 @@
 """Explain why a group, node or resource is in its state, and what would help (promise 5).
 
-`core.explain` finds the reasons. `control.queries.explain` turns these reasons into answers of the API. Each
-answer has a headline, and its other fields leave out what the headline says.
+`core.explain` finds the reasons, and this module turns them into API responses. Each response has a headline, and its
+other fields omit what the headline says.
 """
 
 from __future__ import annotations
@@ -39,23 +39,23 @@ from quorate.schema.explanations import (
 )
 
 MOST_NAMES: Final = 4
-"""A headline counts nodes or groups if there are more than so many."""
+"""The maximum number of nodes or groups that a headline names. Beyond that, it gives their count."""
 
 
 def now(context: ReadContext) -> DecisionTime:
-    """Return the present time for decisions, as far as this node knows it."""
+    """Return the current `DecisionTime`, as far as this node knows it."""
     return decision_time_at(context.view, context.wall_time_s(), {})
 
 
 def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
     """Explain why a group is on its node, and why it does not run. Raises Refused if there is no such group."""
-    copy = named_copy(context.view, name)  # if it does not run, its group says why
+    copy = named_copy(context.view, name)  # if the instance is not running, its group says why
     spec = find_group_or_copy(context.view, name, []) or (copy[0] if copy else require(find_group, context.view, name))
     found = explain_group(context.view, spec.id, now(context))
     state = state_of(context.view, spec.id)
     headline, earlier = _group_headline(context.view, spec.id, found, state)
     is_moving = (assignment := assignment_of(context.view, spec.id)) is not None and assignment.phase == "stop"
-    findings = () if is_moving and len(found.why_not_running) == 1 else found.findings  # the headline tells the move
+    findings = () if is_moving and len(found.why_not_running) == 1 else found.findings  # the headline covers the move
     return GroupExplanation(
         as_of=as_of(context),
         group=found.group,

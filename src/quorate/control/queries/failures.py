@@ -1,8 +1,7 @@
-"""Count failures of resources on all nodes, and find the flags and problems of resources and groups (FR-21).
+"""Count resource failures across nodes, and find the flags and problems of resources and groups (FR-21).
 
-Every node that ran a group has left a last report about the group. When somebody clears the failure counts, all earlier
-failures stop counting, no matter on which node they happened (behaviours 03 §7.3). `core.group_run` decides when a
-failure is counted.
+Every node that ran a group has left a last report about it. When the failure counts are cleared, all earlier failures
+stop counting, on whichever node they happened (behaviours 03 §7.3). `core.group_run` decides when a failure is counted.
 """
 
 from __future__ import annotations
@@ -39,12 +38,10 @@ Flag = Literal[
     "failed_not_critical",
     "on_probation",
 ]
-"""A flag tells people something about a resource besides its state.
-
-docs/reference/resources.md describes each flag.
-"""
+"""A notable condition of a resource, shown beside its state. docs/reference/resources.md describes each flag."""
 EXPLAINED_MOST: Final = 20
-"""For so many groups that do not work, the status asks `explain` for a cause that no resource reports. That is slow."""
+"""The maximum number of unavailable groups for which the status runs `explain` to find a cause that no resource
+reports. That is slow."""
 
 
 def failure_counts(view: ClusterView, resource: ResourceSpec) -> FailureCounts:
@@ -102,7 +99,7 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
         resource = known.record
         if view.copies.get(resource.group):
-            continue  # its copies are among the resources
+            continue  # its instances are listed among the resources
         fact = shown_fact(view, resource)
         found += check_warnings(view, resource, fact) + _restart_warnings(view, resource, fact, wall_s)
         found += _waiting_warnings(view, resource, fact)
@@ -123,7 +120,10 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
 
 
 def _waiting_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceFact) -> list[Problem]:
-    """Return a warning if a resource runs with old settings. A mistake in the new ones would show in a failover."""
+    """Return a warning if a resource runs with old settings.
+
+    A mistake in the new ones would only show in a failover.
+    """
     name, properties = view.resource_name(resource), ", ".join(fact.flags.waiting_properties)
     if not properties:
         return []
@@ -131,7 +131,7 @@ def _waiting_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceF
 
 
 def _restart_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceFact, wall_s: float) -> list[Problem]:
-    """Return a warning if a resource looks fine, but was restarted repeatedly a short time ago."""
+    """Return a warning if a resource looks healthy, but was recently restarted several times."""
     assignment, period_s = assignment_of(view, resource.group), resource.restart_period_ms / 1000
     is_recent = not period_s or wall_s - fact.failed_at_s < period_s
     if assignment is None or fact.state != "online" or fact.restarts_made < 2 or not is_recent:
@@ -196,7 +196,7 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
 
 
 def _missing_copies(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
-    """Return one warning for all copies of a group that should work and do not."""
+    """Return one warning for all instances of a cloned group that should be working but are not."""
     found = describe_copies(view, view.groups[group.id].record, wall_s)
     if not (missing := [one for one in found.nodes if one.is_missing]):
         return []

@@ -1,4 +1,4 @@
-"""Predict what a change or a loss would do, with the coordinator's own code (`core.forecast.simulate`).
+"""Predict the effects of a change or a failure, with the coordinator's own code (`core.forecast.simulate`).
 
 A forecast can take seconds, so only a worker process calls these functions.
 """
@@ -29,9 +29,9 @@ from quorate.schema.previews import Forecast, LossView, Preview, StepView, Unser
 
 
 def preview_of(context: ReadContext, changed_view: ClusterView, of: str, *, has_changes: bool = True) -> Preview:
-    """Return what would happen if the replica were as `changed_view`.
+    """Predict what the cluster would do if its state were `changed_view`.
 
-    The prediction changes `changed_view`, so the caller cannot use it again.
+    The prediction modifies `changed_view`, so the caller cannot reuse it.
     """
     present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
     found = predict(present, changed_view, decision_time)
@@ -39,7 +39,7 @@ def preview_of(context: ReadContext, changed_view: ClusterView, of: str, *, has_
 
 
 def node_loss(context: ReadContext, names: str) -> Preview:
-    """Return what would happen if one or more nodes were lost at once.
+    """Predict what would happen if one or more nodes were lost at the same time.
 
     The names are separated by commas. Raises Refused if a name is unknown.
     """
@@ -83,7 +83,7 @@ def site_loss(context: ReadContext, name: str) -> Preview:
 
 
 def domain_loss(context: ReadContext, name: str) -> Preview:
-    """Return what would happen if all nodes of a fault domain were lost. Raises Refused if there is no such one."""
+    """Predict what would happen if all nodes of a fault domain were lost. Raises Refused if it does not exist."""
     domains = fault_domains(context.view)
     one = domains.get(name.casefold())
     if one is None:
@@ -97,8 +97,7 @@ def domain_loss(context: ReadContext, name: str) -> Preview:
 def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
     """Return the nodes of each site. Nodes without a site are under the key `""`.
 
-    Upper and lower case do not matter in names of sites. If nodes spell the name of their site differently, the
-    spelling of the node with the lowest number is used.
+    Site names are case-insensitive. If nodes spell one differently, the node with the lowest number wins.
     """
     words: dict[str, str] = {}
     found: dict[str, frozenset[int]] = {}
@@ -165,10 +164,9 @@ def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: Loss) 
 def _preview_with_names(
     present: ClusterView, changed_view: ClusterView, found: Prediction, seen: AsOf, of: str, *, reason_data: bool = True
 ) -> Preview:
-    """Return the preview with names instead of ids. Without `reason_data`, it has the reasons only as sentences.
+    """Build the preview with names instead of ids. Without `reason_data`, reasons are only given as sentences.
 
-    Objects have the names that they would have after the change. Objects that the change would delete have their
-    present names.
+    Objects have the names that they would have after the change. Those that it would delete have their current names.
     """
 
     def group(given: str) -> str:
@@ -223,9 +221,9 @@ def _preview_with_names(
 
 
 def _interruptions(present: ClusterView, changed_view: ClusterView, steps: Sequence[ForecastStep]) -> dict[int, int]:
-    """Return how long each group that stops once and starts again would be away. 0: not known.
+    """Estimate the downtime of each group that stops once and starts again. 0 means unknown.
 
-    The keys are the numbers of the steps that say so: the step that moves the group, or else the one that starts it.
+    The keys are the indexes of the steps that show it: the step that moves the group, or else the one that starts it.
     """
     steps_of: dict[str, list[int]] = {}
     for number, step in enumerate(steps):

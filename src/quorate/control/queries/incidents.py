@@ -1,6 +1,6 @@
-"""Show the list of recorded incidents, and one incident with its course (promise 5).
+"""List the recorded incidents, and show one with its timeline (promise 5).
 
-`core.incidents` decides when an incident begins and ends.
+`core.incidents` decides when an incident starts and ends.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from quorate.schema.incidents import IncidentGroupView, IncidentLine, IncidentLi
 
 
 def list_incidents(context: ReadContext, part: ListPart, group: str) -> IncidentList:
-    """Return the recorded incidents, or only those that concerned a group with this name, the newest first.
+    """Return the recorded incidents, or only those that affected the named group, newest first.
 
-    The group may have been deleted since the incident. Raises Refused if there is neither such an incident nor such a
-    group, and if `part` begins after something that is no incident.
+    The group may have been deleted since. Raises Refused if there is neither such an incident nor such a group, or if
+    the cursor in `part` is not an incident id.
     """
     wanted = group.casefold()
     kept = [i for i in _kept(context.view) if not wanted or wanted in {one.name.casefold() for one in i.groups}]
@@ -43,7 +43,7 @@ def list_incidents(context: ReadContext, part: ListPart, group: str) -> Incident
 
 
 def _after(kept: list[Incident], last: str) -> list[Incident]:
-    """Return the incidents that are older than the incident `last`, which may be deleted."""
+    """Return the incidents that are older than the incident `last`, which may have been deleted."""
     if not last:
         return kept
     try:
@@ -58,7 +58,7 @@ def _unknown(incident: str, where: str) -> Problem:
 
 
 def show_incident(context: ReadContext, incident: str) -> IncidentView:
-    """Return one incident with its course. Raises Refused if there is no such incident."""
+    """Return one incident with its timeline. Raises Refused if there is no such incident."""
     view = context.view
     found = require(find_incident, view, incident)
     return IncidentView(
@@ -89,7 +89,7 @@ def show_incident(context: ReadContext, incident: str) -> IncidentView:
 
 
 def _kept(view: ClusterView) -> list[Incident]:
-    """Return the recorded incidents, the newest first."""
+    """Return the recorded incidents, newest first."""
     return sorted(
         (known.record for known in view.incidents.values()), key=lambda one: incident_sort_key(one.id), reverse=True
     )

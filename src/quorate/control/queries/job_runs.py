@@ -1,4 +1,4 @@
-"""Show the runs of a Scheduled Job, which its owner records in the cluster database."""
+"""Show the runs of a Scheduled Job, which its owner records in the store."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ TYPE_NAME = "scheduled_job"
 
 
 async def list_job_runs(context: Context, name: str) -> JobRunList:
-    """Return the newest runs of a job, the newest first. Raises Refused, TemporarilyRefused and Damaged."""
+    """Return the recent runs of a job, newest first. Raises Refused, TemporarilyRefused or Damaged."""
     view = context.view
     spec = require(find_resource, view, name)
     if spec.type != TYPE_NAME:
@@ -38,7 +38,7 @@ async def list_job_runs(context: Context, name: str) -> JobRunList:
 
 
 def _runs_now(view: ClusterView, spec: ResourceSpec, run: JobRun) -> bool:
-    """Return True if the last run has not ended, and its node still has the resource online since then."""
+    """Return True if the run has not finished, and the resource has stayed online on its node since it started."""
     fact, assignment = resource_fact(view, spec), view.assignments.get(spec.group)
     owner = node_name(view, assignment.record.owner) if assignment is not None else ""
     return not run.ended_s and owner == run.node and fact.state == "online" and fact.changed_at_s <= run.began_s

@@ -1,6 +1,6 @@
 """Show the networks and network interfaces of the cluster (behaviours 05 §6 and §7).
 
-Each role and state is shown as a word of Quorate and as the number that WSFC uses. `core.network.network_state` decides
+Each role and state is shown both by its name and by the number that WSFC uses. `core.network.network_state` determines
 the states.
 """
 

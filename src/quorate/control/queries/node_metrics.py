@@ -1,7 +1,7 @@
-"""Describe this node in metrics: its lease, its paths, the speed of the cluster database, and what it has counted.
+"""Per-node metrics: the lease, the network paths, the latency of the store, and counters.
 
-Each event of the cluster is counted by one node only. So these counts can be added up over all nodes.
-`control.queries.cluster_metrics` describes the whole cluster.
+Each cluster event is counted by only one node, so these counters can be summed over all nodes.
+`control.queries.cluster_metrics` has the cluster-wide metrics.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quorate.telemetry import LIMITS_S, Durations
 
 
 def node_metrics(context: Context) -> Iterator[Metric]:
-    """Yield all metrics that describe this node. Call this function only in the service's event loop."""
+    """Yield all metrics about this node. Call this only in the daemon's event loop."""
     name = node_name(context.view, context.node)
     found = GaugeMetricFamily(
         "quorate_node_info", "The name of this node, and the version that it runs.", labels=("node", "version")
@@ -107,7 +107,7 @@ def _counters(context: Context) -> Iterator[Metric]:
         "How often this node has started a resource again after a failure.",
         labels=("group", "resource"),
     )
-    # A counter must exist before it rises, because Prometheus sees only the difference of two values.
+    # A counter must be exported before it increases, because Prometheus sees only differences between samples.
     for group, assignment in view.assignments.items():
         members = view.resources_of.get(group, {}) if group in view.groups else {}
         for resource, spec in members.items():

@@ -1,7 +1,7 @@
-"""Show the properties of an object: each value, the effective value, and where the effective value comes from.
+"""Show the properties of an object: each value, the effective value, and the source of the effective value.
 
-The record of an object does not tell if somebody set a value. So a value that is equal to the default counts as the
-default. A value that is equal to the value of the resource type counts as coming from the type.
+A record does not say whether a value was set explicitly. So a value that equals the default counts as the default, and
+one that equals the resource type's value counts as coming from the type.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Show nodes, groups and resources with their states and reasons (design §7).
 
-`schema` defines the form of the answers. All answers are made from the replica. A value can be outdated a moment after
-it was read. So each answer contains the position and the age of the replica (behaviours 06 A-10).
+`schema` defines the responses. All of them are built from the cache, so a value may be stale a moment after it was
+read. Each response therefore contains the position and age of the cache (behaviours 06 A-10).
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ from quorate.schema.objects import (
 
 
 def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
-    """Return the state of a node, as people see it at the wall time `wall_s`."""
+    """Return the state of a node for display, at the Unix time `wall_s`."""
     if view.node_intent(node).eviction is not None:
         return "being_evicted"
     member = view.authority.members.get(node)
@@ -87,7 +87,7 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
 
 
 def _state_since(view: ClusterView, node: int, state: NodeState) -> str:
-    """Return when the node got into this state, as text; empty if no record says so."""
+    """Return when the node entered this state, as text, or "" if no record says so."""
     member, join = view.authority.members.get(node), view.authority.joins.get(node)
     match state:
         case "up" | "down" | "in_quarantine":
@@ -265,7 +265,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
 
 
 def view_copies(view: ClusterView, group: str) -> CopiesView | None:
-    """Return the copies of a group; None if it runs only once."""
+    """Return the instances of a cloned group, or None if the group is not cloned."""
     if not (spec := view.groups[group].record).has_copies:
         return None
     found = describe_copies(view, spec)
@@ -302,14 +302,14 @@ def list_nodes(context: ReadContext) -> NodeList:
 
 
 def list_groups(context: ReadContext, part: ListPart = WHOLE_LIST) -> GroupList:
-    """Return all groups or a part of them, sorted by name."""
+    """Return all groups or one page of them, sorted by name."""
     view = context.view
     chosen, total = choose_by_name({group: known.record.name for group, known in view.stored_groups.items()}, part)
     return GroupList(as_of=as_of(context), groups=tuple(view_group(view, group) for group in chosen), total=total)
 
 
 def list_resources(context: ReadContext, part: ListPart = WHOLE_LIST) -> ResourceList:
-    """Return all resources or a part of them, sorted by name."""
+    """Return all resources or one page of them, sorted by name."""
     view = context.view
     problems = list[Problem]()
     if part.after and (last := find_resource(view, part.after, problems, "after")):

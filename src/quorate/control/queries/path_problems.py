@@ -1,7 +1,7 @@
-"""Find problems of the paths between nodes: blocked heartbeats, lost large packets, copies of a machine.
+"""Find problems on the network paths between nodes: blocked heartbeats, MTU problems, cloned machines.
 
-Each node writes into the database what it knows about its paths. So a node that appears in these problems runs and
-reaches the database. The fault is in the network between the nodes, or in the rules of a firewall.
+Each node records in the store what it knows about its paths. So a node that appears in these problems is running and
+can reach the store. The fault is in the network between the nodes, or in firewall rules.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ from quorate.model.problems import Problem, error, warning
 def path_problems(view: ClusterView, *, is_outdated: bool = False) -> list[Problem]:
     """Return the problems of the paths between the nodes that are up.
 
-    In an outdated view, a node that was lost just before the majority looks like one behind a closed port.
+    In a stale view, a node that was lost just before the quorum looks like one behind a closed port.
     """
     blocked = [] if is_outdated else _blocked_heartbeat_problems(view)
     return [*blocked, *_large_packets(view), *_strict_filters(view), *duplicate_nodes(view)]
 
 
 def joining_problem(view: ClusterView, node: int) -> Problem | None:
-    """Return why the coordinator does not admit a node that asks for admission.
+    """Return why the coordinator does not admit a node that requests admission.
 
-    Return None if the node does not ask for admission, or will be admitted in a moment.
+    Return None if the node does not request admission, or is about to be admitted.
     """
     coordinator = view.authority.coordinator
     if node not in view.authority.joins or coordinator is None:
@@ -47,14 +47,14 @@ def joining_problem(view: ClusterView, node: int) -> Problem | None:
         return error("joining_node_hears_nothing", where=where, node=name, coordinator=other, port=port)
     if node in view.unadmitted_members:
         return error("joining_node_not_heard", where=where, node=name, coordinator=other, port=port)
-    # The node's request for admission stays in the database even if the node dies.
+    # The node's admission request stays in the store even if the node dies.
     return error("joining_node_silent", where=where, node=name, coordinator=other, port=port)
 
 
 def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for every node that does not hear other nodes, although they are up.
+    """Return a problem for every node that gets no heartbeats from other nodes, although they are up.
 
-    If no node hears any other node, return only one problem for the whole cluster.
+    If no node gets any, return only one problem for the whole cluster.
     """
     dead, up, reported = possibly_down(view), len(view.authority.up()), find_blocked_pairs(view)
     pairs = {pair for pair in reported & view.blocked_pairs if dead.isdisjoint(pair)}

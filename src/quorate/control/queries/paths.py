@@ -1,8 +1,8 @@
-"""Show which node hears which other node over which network, with latency and losses.
+"""Show which node receives heartbeats from which other node over which network, with latency and loss.
 
-For a lost path, the last heartbeats are shown, too. Each node measures only the heartbeats that it receives itself. The
-API asks the other nodes for their measurements, and passes the answers to this module. If a node does not answer, its
-paths are shown without measurements, as the database knows them.
+For a lost path, the last heartbeats are shown too. Each node measures only the heartbeats that it receives. The API
+queries the other nodes for their measurements, and passes the responses to this module. If a node does not respond, its
+paths are shown as recorded in the store, without measurements.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from quorate.schema.networks import NodePaths, PathMatrix, PathView, ReceivedHea
 
 
 def node_paths(context: Context) -> NodePaths:
-    """Return the paths over which this node hears other nodes."""
+    """Return the paths over which this node receives heartbeats."""
     nodes = context.view.nodes
     shown = tuple(_path(context.view, context.node, path) for path in context.paths() if path.node in nodes)
     return NodePaths(node=context.node, paths=shown)
 
 
 def others_up(context: Context) -> tuple[NodeSpec, ...]:
-    """Return the other nodes that are up, so that the API can ask them for their paths."""
+    """Return the other nodes that are up, so that the API can query their paths."""
     up = context.view.authority.up()
     return tuple(k.record for n, k in sorted(context.view.nodes.items()) if n in up and n != context.node)
 
@@ -38,7 +38,7 @@ def others_up(context: Context) -> tuple[NodeSpec, ...]:
 def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
     """Return the paths between all nodes that are up.
 
-    `reported` contains the answers of other nodes. The paths of nodes that did not answer come from the database.
+    `reported` contains the responses of other nodes. The paths of nodes that did not respond come from the store.
     """
     view = context.view
     answers = {one.node: one for one in (node_paths(context), *reported)}

@@ -1,4 +1,4 @@
-"""Tell for all groups at once on which nodes they could run now."""
+"""Show, for all groups, the nodes on which they could run now."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from quorate.schema.objects import GroupPlaces, PlacesList
 
 
 def list_places(context: ReadContext) -> PlacesList:
-    """Return on which nodes each group could run now, sorted by the names of the groups."""
+    """Return the nodes on which each group could run now, sorted by group name."""
     view, state = context.view, PlacementState(context.view, context.wall_time_s())
     ordered = sorted(view.stored_groups.values(), key=lambda known: known.record.name.casefold())
     groups = tuple(_places_of(view, state, known.record.id) for known in ordered)

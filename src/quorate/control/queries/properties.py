@@ -1,6 +1,6 @@
-"""Show the properties of objects, with their effective values and where these values come from (behaviours 05).
+"""Show the properties of objects, with their effective values and the sources of these (behaviours 05).
 
-`control.queries.properties` covers the cluster, nodes, groups, group sets, networks and network interfaces.
+This module covers the cluster, nodes, groups, group sets, networks and network interfaces.
 `control.queries.resource_properties` covers resources and resource types.
 """
 
@@ -37,11 +37,14 @@ from quorate.model.topology import NetworkSpec
 from quorate.schema.properties import ObjectProperties, PropertyList
 
 _DRAINS: Final[dict[Outcome, str]] = {"pending": "draining", "done": "completed", "failed": "failed"}
-"""The words that describe how far the drain of a node is."""
+"""The drain status of a node, for each outcome."""
 
 
 def numerous_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
-    """Return the objects of those kinds that take long in a large cluster, by kind. A thread can do this on a copy."""
+    """Return the properties of groups, resources and types, by kind.
+
+    This is slow in a large cluster, so it can run in a thread on a copy of the cache.
+    """
     wanted = _full_name(context.view, kind, name).casefold()
     return {each: find(context, wanted) for each, find in _NUMEROUS.items() if kind in {"", each}}
 

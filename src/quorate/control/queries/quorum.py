@@ -35,11 +35,11 @@ QUORUM_TYPES: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_on
 """The numbers that WSFC uses for the quorum models (QU-31)."""
 
 STALE_DATA_CODES: Final = SILENT_CODES | {"light_witness_waits"}
-"""The codes of problems which mean that all shown values may be outdated."""
+"""The codes of problems which mean that all shown values may be stale."""
 
 
 def show_quorum(context: Context) -> QuorumView:
-    """Return the state of the quorum. Raises Refused if this node has not read the database yet."""
+    """Return the state of the quorum. Raises Refused if this node has not read the store yet."""
     view = context.view
     if view.cluster is None:
         raise not_formed(context)
@@ -157,7 +157,7 @@ def _light_pair(view: ClusterView) -> list[str]:
 
 
 def would_hold(context: Context, without: tuple[str, ...]) -> LossAnswer:
-    """Tell if the cluster would keep its quorum without these voters. The function changes nothing (QU-15).
+    """Check whether the cluster would keep its quorum without these voters. Nothing is changed (QU-15).
 
     Raises Refused if a name is unknown.
     """

@@ -34,7 +34,7 @@ def unusable_problems(view: ClusterView, name: str) -> list[Problem]:
 def list_types(view: ClusterView, types: TypeCatalogue, text: str) -> TypeList:
     """Return the installed types whose names contain this text.
 
-    Without a text, return the systemd units and OCF agents only as two forms of names.
+    Without a text, systemd units and OCF agents are listed only as two name patterns.
     """
     names = types.search(text) if text else types.names()
     registered = {
@@ -49,7 +49,7 @@ def list_types(view: ClusterView, types: TypeCatalogue, text: str) -> TypeList:
 def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
     """Return the description and the properties of an installed type. Raises Refused if this node cannot use it.
 
-    A name such as `module:Class` is refused, because a request that only reads must not run any Python code.
+    A name such as `module:Class` is refused, because a read-only request must not run any Python code.
     """
     installed = types.search("")
     manifest = types.find(name) if ":" not in name or name in installed else None

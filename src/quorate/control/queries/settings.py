@@ -1,4 +1,4 @@
-"""Show the properties of an object as people read them: with units and words, and only what is not the default."""
+"""Format the properties of an object for display: with units, and only those that are not the default."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Report that the database has not answered this node for some time, so that all data on this node may be outdated."""
+"""Report that the store has been unreachable from this node for some time, so that all its data may be stale."""
 
 from __future__ import annotations
 
@@ -16,10 +16,9 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 
 UNKNOWN: Final = "start the other nodes, and see the log of this node"
 SILENT_S: Final = 3.0
-"""The number of seconds without an answer of the database after which its silence is a problem.
+"""The seconds without a response from the store after which this counts as a problem.
 
-An election in etcd and the restart of a watch take clearly less time.
-"""
+An etcd leader election and the restart of a watch take much less time."""
 SILENT_CODES: Final = frozenset(
     {"database_silent", "database_silent_and_lease_over", "database_unread", "database_unread_and_no_lease"}
 )
@@ -27,9 +26,9 @@ SILENT_CODES: Final = frozenset(
 
 
 def why_outdated(context: ReadContext) -> Problem | None:
-    """Return the problem that makes all answers of this node outdated; None if the database answers the node."""
+    """Return the problem that makes all responses of this node stale, or None if the store is reachable."""
     if context.replica_age_s() < SILENT_S or context.view.cluster is None:
-        return None  # a node without data refuses queries, and the refusal has this problem
+        return None  # a node without data refuses queries, and the refusal includes this problem
     return next((problem for problem in context.store_problems() if problem.code in SILENT_CODES), None)
 
 
@@ -42,12 +41,12 @@ def remedy_for_silence(
     lost: Sequence[str] = (),
     runs: bool = True,
 ) -> str:
-    """Return what would let this node reach the database again.
+    """Return the remedy that would let this node reach the store again.
 
-    The answer depends on the voters that this node hears now. `nodes` and `voters` are as this node last saw them.
+    It depends on the voters whose heartbeats this node receives. `nodes` and `voters` are as this node last saw them.
     Without `voters`, the nodes that have a vote are used. `lost` contains the addresses by which the other nodes know
-    this machine, if no active network interface has one of them. `runs` is False if this node's own member of the
-    database does not run.
+    this machine, if no active network interface has any of them. `runs` is False if this node's own etcd member is not
+    running.
     """
     named = {spec.node: spec.name for spec in nodes}
     voters = voters or frozenset(spec.node for spec in nodes if spec.votes)
@@ -90,7 +89,7 @@ def remedy_for_silence(
 
 
 def remedy_by_force(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
-    """Return the sentences that follow `remedy_for_silence`: how to go on if that remedy is not possible."""
+    """Return the sentences that follow `remedy_for_silence`: how to force quorum if that remedy is not possible."""
     named = {spec.node: spec.name for spec in nodes} | {QUORUM_VOTER: "quorum"}
     without = "".join(f" --without {name}" for voter, name in named.items() if voter in forcing.without)
     absent = ", ".join(named[node] for node in sorted(forcing.absent))
@@ -110,10 +109,9 @@ def remedy_by_force(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
 def silence_problem(
     age_s: float, *, lease_over: bool, has_answered: bool = True, remedy: str = UNKNOWN
 ) -> Problem | None:
-    """Return the problem that the database has been silent for `age_s` seconds, or None if this time is short.
+    """Return the problem that the store has been unreachable for `age_s` seconds, or None if this time is short.
 
-    `has_answered` is False if the database has never answered since this node started. Even a short time without any
-    answer is then a problem.
+    `has_answered` is False if the store has not responded since this node started. Then even a short time is a problem.
     """
     if has_answered and age_s < SILENT_S:
         return None

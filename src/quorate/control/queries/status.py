@@ -1,4 +1,4 @@
-"""Show the state of the whole cluster (`status`), with all present problems and with dangers for the future."""
+"""Show the state of the whole cluster (`status`), with all current problems and upcoming risks."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreV
 
 
 def cluster_status(context: ReadContext) -> ClusterStatus:
-    """Return the state of the whole cluster. Raises Refused if this node has not read the database yet."""
+    """Return the state of the whole cluster. Raises Refused if this node has not read the store yet."""
     view = context.view
     if view.cluster is None:
         raise not_formed(context)
@@ -134,7 +134,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
 
 
 def view_store(view: ClusterView) -> StoreView:
-    """Return which voters the database has, which of them are up, and how many more voters can be lost."""
+    """Return the store's voters, which of them are up, and how many more can be lost."""
     now = quorum_status(view)
     return StoreView(
         voters=tuple(voter_name(view, voter) for voter in sorted(now.voters)),
@@ -179,7 +179,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             found.append(_quarantine_problem(view, node, kept_out, context.wall_time_s()))
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
-    if store.further_losses == 0 and context.replica_age_s() < SILENT_S:  # after its cause, the nodes that are down
+    if store.further_losses == 0 and context.replica_age_s() < SILENT_S:  # listed after its cause (down nodes)
         steps = steps_to_survive_voter_loss(view, context.wall_time_s())
         found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
     if view.cluster is not None:
@@ -213,7 +213,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
 
 
 def _replica_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for commits that wait, for each replica that does not work well, and for pending changes."""
+    """Return a problem for blocked commits, for each unhealthy replica, and for changes that need a restart."""
     found = list[Problem]()
     for resource, known in view.replication.items():
         if (adoption := known.record.adoption) is not None and resource in view.resources:
@@ -270,8 +270,7 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
 def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
     """Return a problem for each node whose loss would leave groups offline.
 
-    A cluster with a single node gets no such problem. In such a cluster, it is obvious that the loss of the node takes
-    all groups offline.
+    A single-node cluster gets no such problem, because there it is obvious.
     """
     if len(view.nodes) < 2:
         return []

@@ -1,4 +1,4 @@
-"""Put together what the nodes of a running cluster know about themselves and their paths, so that it can be judged."""
+"""Collect what the nodes of a running cluster know about themselves and their paths, for validation."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ def validation_report(
     paths: Iterable[PathView],
     at: str,
 ) -> ValidationReport:
-    """Return the report about a running cluster. Raises Refused if this node has not read the database yet.
+    """Build the validation report of a running cluster. Raises Refused if this node has not read the store yet.
 
-    `answers` has the facts of each node that was asked, or None if the node did not answer. `clocks_s` says by how many
-    seconds the clock of each node is ahead of the clock of this node.
+    `answers` has the machine facts of each node that was queried, or None if it did not respond. `clocks_s` says how
+    many seconds each node's clock is ahead of this node's.
     """
     status = cluster_status(context)
     measured = Measurements(
@@ -41,9 +41,9 @@ def validation_report(
 
 
 def joining_refusals(context: Context, machines: Mapping[str, EnrolmentRequest]) -> dict[str, tuple[Problem, ...]]:
-    """Return for each machine everything that would prevent it from joining the cluster now.
+    """Return, for each machine, everything that would prevent it from joining the cluster now.
 
-    Raises Refused if this node has not read the database yet.
+    Raises Refused if this node has not read the store yet.
     """
     view = context.view
     if view.cluster is None:
