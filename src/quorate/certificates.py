@@ -1,7 +1,7 @@
-"""Read certificates in the form DER, with the library `cryptography` (decision 0227).
+"""Parse DER certificates with the `cryptography` library (decision 0227).
 
-The library is imported at the first call, because a service that has just started must renew its lease first. A program
-with an event loop calls `load_library` in a thread before that. `adapters.pki` makes and signs certificates.
+The library is imported lazily, because a daemon that has just started must renew its lease first. A process with an
+event loop preloads it in a thread with `load_library`. `adapters.pki` issues certificates.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from quorate.model.resources.properties import Address
 
 TIME_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
-"""The format of times in UTC for people. A later time is a greater text."""
+"""Display format for UTC times, which sorts chronologically."""
 
 
 class Certificate(NamedTuple):
@@ -31,7 +31,7 @@ class Certificate(NamedTuple):
 
     @property
     def period(self) -> tuple[str, str]:
-        """When the certificate begins and ends, in `TIME_FORMAT`."""
+        """The validity period (not before, not after), in `TIME_FORMAT`."""
         return self.begins_at.strftime(TIME_FORMAT), self.expires_at.strftime(TIME_FORMAT)
 
     def is_valid_for(self, address_or_name: str) -> bool:
@@ -49,7 +49,7 @@ def load_library() -> None:
 
 
 def read_certificate(content: bytes) -> Certificate:
-    """Return the fields of a certificate, without a check of its signature. Raises ValueError if it is malformed."""
+    """Parse a DER certificate without verifying its signature. Raises ValueError if it is malformed."""
     import hashlib
 
     from cryptography import x509
@@ -69,5 +69,5 @@ def read_certificate(content: bytes) -> Certificate:
             ),
             names=frozenset(one.value.lower() for one in places if isinstance(one, x509.DNSName)),
         )
-    except Exception as problem:  # the library has many classes of errors, and a stranger chooses the content
+    except Exception as problem:  # the library raises many exception types, and the input is untrusted
         raise ValueError(f"this is not a valid certificate: {problem}") from problem

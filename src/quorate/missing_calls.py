@@ -1,14 +1,14 @@
-"""Give Python the system calls that it lacks if it was built for an old C library, as that of conda-forge is.
+"""Polyfill the system calls that Python lacks if it was built against an old libc, as on conda-forge.
 
-The kernel has these calls. They get their usual names, so that no other module, and no custom resource type, must know
-which Python runs it. Every command loads this module, so `ctypes` is loaded only at the first call.
+They are patched in under their usual names, so no other module or custom resource type needs to care. Every command
+loads this module, so `ctypes` is imported lazily.
 """
 
 import os
 import sys
 
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
-"""The numbers of the system calls. They are the same on all processors."""
+"""Syscall numbers, which are the same on all architectures."""
 _P_PIDFD, _MFD_CLOEXEC = 3, 1
 
 
@@ -40,6 +40,6 @@ def memfd_create(name: str, flags: int = _MFD_CLOEXEC) -> int:
 def add_missing_calls() -> None:
     """Add the calls to the modules `os` and `signal`."""
     vars(os).update(pidfd_open=pidfd_open, memfd_create=memfd_create, P_PIDFD=_P_PIDFD)
-    # The module `signal` loads slowly. When it is loaded, it takes all names of `_signal`.
+    # `signal` is slow to import, and copies all names from `_signal` when it is.
     for module in filter(None, (__import__("_signal"), sys.modules.get("signal"))):
         vars(module).update(pidfd_send_signal=pidfd_send_signal)

@@ -1,12 +1,10 @@
-"""Starts the command line, or answers a status command without loading the command line.
+"""The entry point: serves status commands on a fast path, and otherwise starts the full CLI.
 
-Scripts and people ask for the status often, and the libraries of the command line take longer to load than everything
-else. Therefore this module asks the service of this machine for the finished text of a status command. For all other
-commands, and after every problem, this module starts the ordinary command line. The ordinary command line prints the
-same text, or says what is wrong.
+Status commands are frequent, and importing the CLI's libraries takes longer than everything else. So this module
+fetches their rendered output from the local daemon. For other commands, and after any problem, it falls back to the
+full CLI, which prints the same text or reports the error.
 
-This module must load quickly, because every command starts with it. Therefore it loads only `os`, `sys`, `socket` and,
-for JSON, `json`.
+Every command starts here, so this module imports only `os`, `sys`, `socket` and, for JSON, `json`.
 """
 
 import os
@@ -20,14 +18,13 @@ PATHS = {
     "quorum show": "/v1/quorum",
     "network list": "/v1/networks",
 }
-"""For each status command: the path at which the REST API returns the answer."""
+"""The REST API path of each status command."""
 
 ANSWER_LIMIT_S = 5.0
-"""The longest wait for the service, in seconds. If the service is slower, the ordinary command line asks again, and
-waits longer."""
+"""Timeout in seconds for the daemon's response. After it, the full CLI retries with a longer one."""
 
 NEW_OBJECTS = 100_000
-"""Python searches for unused objects after so many new ones. Loading the modules of a command makes fewer."""
+"""Garbage-collection threshold. It exceeds the number of objects that importing a command creates."""
 
 _OTHER_ENDPOINT = ("QUORATE_ENDPOINT", "QUORATE_PROFILE")
 _OTHER_COLOURS = {"FORCE_COLOR", "TTY_COMPATIBLE"}
@@ -35,9 +32,9 @@ _OTHER_COLOURS = {"FORCE_COLOR", "TTY_COMPATIBLE"}
 
 
 def main() -> None:
-    """Run the command that the user wrote into the arguments of this process."""
-    # Every process of a node or witness host descends from this one. With the umask 000 of a careless shell, any user
-    # could replace the files that root obeys. A stricter umask stays.
+    """Run the command in `sys.argv`."""
+    # Every process of a node or witness host descends from this one. With an inherited umask of 000, any user could
+    # replace files that root trusts. A stricter umask is kept.
     os.umask(os.umask(0o077) | 0o022)
     try:
         text = status_text(sys.argv[1:])
@@ -56,14 +53,11 @@ def main() -> None:
     try:
         command_line()
     finally:
-        gc.freeze()  # Python need not search for unused objects in a process that ends
+        gc.freeze()  # skip the final garbage collection at exit
 
 
 def status_text(words: list[str]) -> str:
-    """Return the output of a status command. Return an empty text if the ordinary command line must run.
-
-    If `status_text` raises an exception, the ordinary command line must run too.
-    """
+    """Return the output of a status command. On "" or an exception, the full CLI must run instead."""
     as_json = words[-1:] == ["--json"]
     path = PATHS.get(" ".join(words[:-1] if as_json else words))
     if path is None or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:
@@ -82,7 +76,7 @@ def status_text(words: list[str]) -> str:
 
 
 def _ask(path: str, accepted: str) -> str:
-    """Return the answer of this machine's service. Raise an exception if the answer is incomplete or unexpected."""
+    """GET a path from the local daemon. Raise an exception if the response is incomplete or unexpected."""
     import socket
 
     root = os.environ.get("QUORATE_ROOT", "/")
@@ -99,14 +93,14 @@ def _ask(path: str, accepted: str) -> str:
     if not status.startswith("http/1.1 200 ") or not complete or not any(line.startswith(kind) for line in headers):
         raise ValueError(status)
     if any(line.startswith("quorate-outdated-s:") for line in headers):
-        raise ValueError(status)  # the ordinary command line warns of outdated states
+        raise ValueError(status)  # the full CLI warns about stale state
     return body.decode()
 
 
 def _terminal_width() -> int:
-    """Return the width of the terminal, as the library `rich` finds it.
+    """Return the terminal width as `rich` determines it.
 
-    Return 0 if the variable COLUMNS contains no number. The service refuses a width of 0.
+    Return 0 if COLUMNS is not a number. The daemon rejects that width.
     """
     columns = os.environ.get("COLUMNS")
     if columns:
@@ -127,14 +121,14 @@ def _shows_unicode() -> bool:
 
 
 def _print(text: str) -> None:
-    """Print the text of the service, which the service has already made safe for terminals."""
+    """Print the daemon's text, which it has already sanitized for terminals."""
     try:
         sys.stdout.write(text)
         sys.stdout.flush()
     except KeyboardInterrupt:
         sys.exit(130)
     except BrokenPipeError:
-        # The program that reads this output has ended. Standard output now leads to /dev/null. Without this change,
-        # Python would report the problem again when it closes standard output.
+        # The reader has exited. Redirect stdout to /dev/null, so that Python does not report the error again when it
+        # flushes at exit.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         sys.exit(1)

@@ -1,7 +1,7 @@
-"""Count and measure what happens on one node, for its metrics (docs/howto/metrics.md).
+"""Counters and histograms for one node's metrics (docs/howto/metrics.md).
 
-The parts of the service write into a `Measurements`, and `control.queries.node_metrics` reads it. This module needs no
-library, because every service loads it at its start.
+The daemon's components write to a `Measurements`, and `control.queries.node_metrics` reads it. No metrics library is
+used, because every daemon loads this module at startup.
 """
 
 from __future__ import annotations
@@ -15,17 +15,17 @@ from quorate.model.base import MutableState, field
 from quorate.model.incident import IncidentCause, PhaseDurations
 
 LIMITS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0)
-"""The upper limits of the ranges in which durations are counted, in seconds."""
+"""Upper bounds of the histogram buckets, in seconds."""
 PERIOD_S: Final = 60.0
-"""`Lowest` remembers a value for at least this time, in seconds, so that each collection of metrics sees it."""
+"""Minimum seconds for which `Lowest` remembers a value, so that every scrape sees it."""
 
 
 class Durations:
-    """Counts how many durations fell into each range of `LIMITS_S`."""
+    """A histogram of durations, with the buckets `LIMITS_S`."""
 
     def __init__(self) -> None:
         self.counts = [0] * (len(LIMITS_S) + 1)
-        """The number of durations in each range. The last range has no upper limit."""
+        """The count in each bucket. The last one is unbounded."""
         self.total_s = 0.0
 
     def add(self, duration_s: float) -> None:
@@ -35,14 +35,14 @@ class Durations:
 
 
 class Lowest:
-    """Remembers the lowest value of the last one to two minutes, if new values come all the time."""
+    """The minimum over the last one to two minutes, provided that values keep arriving."""
 
     def __init__(self) -> None:
         self._present = self._former = math.inf
         self._period_ends_at = 0.0
 
     def note(self, value: float, now_s: float) -> None:
-        """Take a value into account. `now_s` comes from a clock that never jumps."""
+        """Record a value. `now_s` must come from a monotonic clock."""
         if now_s >= self._period_ends_at:
             self._former, self._present = self._present, value
             self._period_ends_at = now_s + PERIOD_S
@@ -56,10 +56,10 @@ class Lowest:
 
 
 class Measurements(MutableState):
-    """Holds what this node has counted and measured since its service started."""
+    """This node's metrics since its daemon started."""
 
     database: dict[str, Durations] = field(default_factory=lambda: {"read": Durations(), "write": Durations()})
-    """How long the cluster database took to answer."""
+    """Latency of cluster database requests."""
     failovers: dict[IncidentCause, int] = field(default_factory=lambda: dict.fromkeys(get_args(IncidentCause), 0))
     """The number of groups that failed over, in the incidents that this node has recorded."""
     phases: dict[str, Durations] = field(
@@ -67,7 +67,7 @@ class Measurements(MutableState):
     )
     """The duration of each phase, in the incidents that this node has recorded."""
     moves: int = 0
-    """The number of groups that moved because a person asked for it, in the records that this node has written."""
+    """The number of groups moved on request, in the records that this node has written."""
     restarts: Counter[str] = field(default_factory=Counter)
     """How often this node has started each resource again after a failure, by the id of the resource."""
     lease_left_s: Lowest = field(default_factory=Lowest)

@@ -1,1 +1,1 @@
-"""Adapters connect the ports to the real world: etcd, the kernel, disks and fence agents."""
+"""Adapters that implement the ports with etcd, the kernel, disks and fence agents."""

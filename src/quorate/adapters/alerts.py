@@ -1,6 +1,6 @@
-"""Send alerts by mail, to webhooks, and to commands.
+"""Send alerts by email, to webhooks and to commands.
 
-Whoever answers is not trusted. So each message has a limit for its whole time, and for the size of its answer.
+Receivers are not trusted, so each delivery has an overall timeout and a maximum response size.
 """
 
 from __future__ import annotations
@@ -33,18 +33,18 @@ if TYPE_CHECKING:
     from typing_extensions import Buffer
 
 LIMIT_S: Final = 25.0
-"""The longest time for one message, in seconds."""
+"""Overall timeout for one delivery, in seconds."""
 MOST_CHARACTERS: Final = 300
-"""The largest number of characters of an answer or of a program's output that a problem contains."""
+"""Maximum number of characters of a response or of program output that an error message quotes."""
 MOST_BYTES: Final = 65_536
-"""How much is read of the answers of a mail server or webhook, and how much is kept of a program's output."""
+"""Maximum number of bytes read from a mail server or webhook, or kept of a program's output."""
 
 
 class RealAlertSender:
-    """Sends messages from this machine."""
+    """Delivers alerts from this machine."""
 
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
-        """Send a message. Return why that failed, or an empty text."""
+        """Deliver an alert. Return the error message, or an empty string on success."""
         try:
             async with asyncio.timeout(LIMIT_S + 5):
                 match receiver.way:
@@ -61,7 +61,7 @@ class RealAlertSender:
 
 
 def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
-    """Send a mail. If somebody signs in to the mail server, the connection must be encrypted."""
+    """Send an email. Authentication requires an encrypted connection."""
     import smtplib  # few clusters send mail
     from email.message import EmailMessage
     from email.utils import formatdate
@@ -82,7 +82,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
 
     class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]
         def getreply(self) -> object:
-            """Read an answer. smtplib limits only each line, and each wait for a byte."""
+            """Read a reply with overall limits. smtplib limits only each line and each socket read."""
             if getattr(self, "file", None) is None:  # at the beginning, and after STARTTLS
                 self.file = io.BufferedReader(_LimitedReader(self.sock, end_s))
             return super().getreply()
@@ -101,7 +101,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
 
 
 class _LimitedReader(io.RawIOBase):
-    """Reads at most `MOST_BYTES` from a connection, and only until the time `end_s`."""
+    """Reads at most `MOST_BYTES` from a socket, until the deadline `end_s`."""
 
     def __init__(self, connection: socket.socket, end_s: float) -> None:
         self._connection, self._end_s, self._left_bytes = connection, end_s, MOST_BYTES
@@ -126,7 +126,7 @@ class _LimitedReader(io.RawIOBase):
 
 
 def _server(text: str) -> tuple[str, int]:
-    """Return host and port of a mail server. The port is 25 without another one."""
+    """Return the host and port of a mail server. The default port is 25."""
     parts = urlsplit(f"//{text or 'localhost'}")
     return parts.hostname or "localhost", parts.port or 25
 
@@ -152,7 +152,7 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
 
 
 async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
-    """Run a program as its user. The program gets the message as JSON on its standard input."""
+    """Run the receiver's command as its user, with the alert as JSON on stdin."""
     try:
         account = pwd.getpwnam(receiver.user)
     except KeyError:
@@ -179,11 +179,10 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
 
 
 def _with_detail(what: str, detail: str) -> str:
-    """Return what went wrong, and the receiver's own words if there are any."""
     return f"{what}: {detail}" if detail.strip() else what
 
 
 def _short(text: str, secrets: Mapping[str, str]) -> str:
-    """Return a text in one line, without secrets."""
+    """Mask the secrets in a text, and truncate it to one short line."""
     text = SecretMask(secret_parts(list(secrets.values()))).hide(text)
     return " ".join(text.split())[:MOST_CHARACTERS]

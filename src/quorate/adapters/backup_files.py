@@ -1,8 +1,8 @@
-"""Write backups as files, read them again, and remove old scheduled backups.
+"""Write and read backup files, and prune old scheduled backups.
 
-The bytes of a backup go into a new file in the folder of the target. The new file gets the name of the backup only
-after its bytes were flushed, read back and compared (`files.paths`). So a file with the name of a backup is always
-complete. An existing file with the name of the backup stays until the new file is complete.
+Writes are atomic: the data go to a temporary file in the target directory, which is fsynced, read back, verified and
+then renamed (`files.paths`). So a file with a backup's name is always complete, and an existing backup stays until its
+replacement is.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ MAX_SIZE_BYTES: Final = 512 << 20
 
 
 def backup_name(manifest: BackupManifest) -> str:
-    """Return the file name for a new backup, made of cluster, time and revision.
+    """Return the file name for a new backup, built from cluster name, time and revision.
 
-    In a sorted list, the backups of a cluster are in the order of their times.
+    The names of one cluster's backups sort chronologically.
     """
     cluster = re.sub(r"[^A-Za-z0-9-]+", "_", manifest.cluster_name) or "cluster"
     at = re.sub(r"[^0-9TZ]", "", manifest.at.partition(".")[0]) + "Z"
@@ -80,11 +80,11 @@ def read_backup(path: Path) -> bytes:
 
 
 STALE_S: Final = 3600.0
-"""The age in seconds after which a partial file is removed, because the node that wrote it must have died."""
+"""Age in seconds after which a partial file is removed, because its writer must have died."""
 
 
 def scheduled_name(manifest: BackupManifest) -> str:
-    """Return the file name for a scheduled backup, made of cluster, time, generation and revision."""
+    """Return the file name for a scheduled backup, built from cluster ID, time, generation and revision."""
     at = re.sub(r"[^0-9TZ]", "", manifest.at.partition(".")[0]) + "Z"
     return f"quorate-scheduled-{manifest.cluster_id}-{at}-r{manifest.generation}.{manifest.revision}.tar"
 
@@ -110,7 +110,7 @@ def remove_old_backups(folder: Path, cluster_id: str, keep: int, now_s: float) -
     surplus = sorted(whole)[: max(0, len(whole) - keep)]
     removed += [folder / name for _, _, name in surplus]
     for path in removed:
-        # In a shared folder, another node may have removed the file.
+        # In a shared directory, another node may have removed the file.
         with contextlib.suppress(FileNotFoundError), locate_file(str(path), follow=False) as location:
             os.unlink(location.name, dir_fd=location.folder)
     return tuple(removed)

@@ -1,4 +1,4 @@
-"""Read the UUID of a file system or of a physical volume of LVM. It is the same under every name, and on every node."""
+"""Read the UUID of a file system or LVM physical volume, which is independent of device name and node."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ PROGRAM_LIMIT_S: Final = 60.0
 
 
 def read_tag(device: str, tag: str) -> str:
-    """Return a tag of what a block device contains now, such as `UUID` or `TYPE`, or "" if it has none.
+    """Probe a block device for a blkid tag such as `UUID` or `TYPE`. Return "" if it has none.
 
-    Raises OSError. It waits for the disk without a limit, so call it in a thread.
+    Raises OSError. Can block indefinitely on the disk, so call it in a thread.
     """
     drop_cache(device)
     words = (BLKID, "--probe", "--match-tag", tag, "--output", "value", device)
-    # While blkid waits in the kernel, the thread must stay busy. Otherwise each call would add one more process.
+    # Keep the thread busy while blkid is stuck in the kernel. Otherwise each call would add another process.
     ended = ChildProgram(words, limit_s=PROGRAM_LIMIT_S, must_die=True).run_blocking()
     if ended.status is None or (ended.status and ended.errors):
         raise OSError(ended.errors.decode(errors="replace").strip() or f"blkid {ended.words}")

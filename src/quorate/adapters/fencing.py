@@ -1,9 +1,8 @@
-"""Run fence agents, which are programs in one folder of this machine.
+"""Run the fence agents that are installed in a directory of this machine.
 
-A fence agent runs in a session of its own. Its environment contains only a short path and the locale. The agent gets
-its parameters through standard input, so that no list of processes shows a password. If the agent is killed, all
-processes that it started are killed, too. Because an agent may print without end, all its output is read, but only the
-end of the output is kept.
+Each agent runs in its own session, with only a short PATH and the locale in its environment. It gets its parameters on
+stdin, so that no password appears in the process list. Killing an agent also kills its descendants. Its output may be
+unbounded, so all of it is read but only the tail is kept.
 """
 
 from __future__ import annotations
@@ -25,32 +24,28 @@ from quorate.runtime.proxy import Proxy
 CLOUD_AGENTS: Final = frozenset(
     f"fence_{one}" for one in ("aliyun", "aws", "azure_arm", "gce", "ibm_powervs", "ibm_vpc")
 )
-"""The agents that also get the proxy. All others talk to devices of the site, and must not depend on it."""
+"""Agents that get the proxy settings. The others talk to on-site devices, and must not depend on a proxy."""
 MAX_REPORTED_CHARACTERS: Final = 400
-"""The number of characters from the end of an agent's output that a report contains."""
+"""Maximum number of trailing characters of an agent's output in a report."""
 MAX_OUTPUT_BYTES: Final = 1 << 16
-"""The number of bytes from the end of an agent's output that are kept before the output is shortened.
+"""Number of trailing bytes of an agent's output that are buffered.
 
-This number is far higher than MAX_REPORTED_CHARACTERS, because passwords and empty lines are removed from the output.
-"""
+It is far higher than MAX_REPORTED_CHARACTERS, because passwords and empty lines are removed afterwards."""
 
 
 class InstalledAgents:
-    """Runs the fence agents that are in one folder."""
+    """Runs the fence agents in one directory."""
 
     def __init__(self, folder: str) -> None:
         self._folder = Path(folder)
 
     def has(self, agent: str) -> bool:
-        """Return True if the folder contains a fence agent with this name."""
+        """Return True if a fence agent with this name is installed."""
         return is_agent(agent) and os.access(self._folder / agent, os.X_OK)
 
     async def call(self, agent: str, inputs: Mapping[str, str], limit_s: float) -> AgentAnswer:
-        """Run the fence agent and return its answer.
-
-        The agent is killed after `limit_s` seconds, or if the caller is cancelled.
-        """
-        if not is_agent(agent):  # the name comes from the database, and this process is root
+        """Run a fence agent and return its result. It is killed after `limit_s`, or on cancellation."""
+        if not is_agent(agent):  # the name comes from the store, and this process is root
             return AgentAnswer(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
         program = self._folder / agent
         if reason := command_problem((str(program),)):
@@ -67,7 +62,7 @@ class InstalledAgents:
                 environment=fixed_environment() | (Proxy.of_node().for_programs() if agent in CLOUD_AGENTS else {}),
                 is_urgent=True,
                 folder="/",
-                linger_s=limit_s,  # a child of the agent may still be switching the node off
+                linger_s=limit_s,  # a child of the agent may still be powering off the node
             ).run()
         except OSError as problem:
             return AgentAnswer(None, f"{program} cannot be run: {problem.strerror}")
@@ -77,17 +72,17 @@ class InstalledAgents:
 
 
 def _protected(value: str) -> str:
-    """Return a value in quotes if an agent would change it: agents remove blanks at the end, and one pair of quotes.
+    """Quote a value that an agent would alter: agents strip trailing blanks and one pair of quotes.
 
-    Other values get no quotes, because the agents that are not written in Python would keep them.
+    Other values stay unquoted, because agents not written in Python would keep the quotes.
     """
     return f'"{value}"' if value != value.rstrip() or (value.startswith('"') and value.endswith('"')) else value
 
 
 def end_of_output(printed: bytes, inputs: Mapping[str, str]) -> str:
-    """Return the end of an agent's output as one line, without the parameters that the agent was given.
+    """Return the tail of an agent's output as one line, with its parameter values masked.
 
-    Any parameter can be a secret, and agents print their parameters.
+    Agents print their parameters, and any of them can be a secret.
     """
     values = [value for name, value in inputs.items() if name not in RESERVED]
     text = complete_lines(printed, MAX_OUTPUT_BYTES, keeps_end=True)

@@ -1,17 +1,16 @@
-"""End the use of a file system on a block device or of a network file system, so that another node can mount it.
+"""Release a local or network file system, so that another node can mount it.
 
-A file system is *released* when this node can open its device exclusively. Then nothing on this machine uses the
-device. A missing entry in the list of mounts proves nothing, because another mount namespace may still have the mount.
+A file system is *released* when its device can be opened with O_EXCL. Absence from the mount table proves nothing,
+because another mount namespace may still have the mount.
 
-If a file system is in use and may not be written any more, the kernel can *shut it down*: every later access fails, and
-nothing reaches the device. Only ext4 and XFS can do this. The device itself may still have data in its cache, which are
-flushed afterwards.
+A busy ext4 or XFS file system can be *shut down*: every later access fails, and no more I/O reaches the device. The
+device's write cache is flushed afterwards.
 
-A *network file system* has a source such as server:/folder instead of a device. It is released when no process on this
-machine sees its mount any more. To end it, this module kills the programs that use it, and unmounts it by force.
+A network file system (with a source such as server:/directory) is released when no process sees its mount. To release
+it, its users are killed and it is force-unmounted.
 
-Each of these calls can wait for ever if the storage does not answer. The sentinel makes them in a process of its own.
-It loads this module, so this module uses only Python's standard library.
+Any of these calls can block forever on unresponsive storage, so the sentinel makes them in a child process. Standard
+library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -43,17 +42,17 @@ from quorate.files.unmounting import unmount_all, with_inner_mounts
 
 CAN_BE_SHUT_DOWN: Final = frozenset({"ext4", "xfs"})
 ENDED: Final = Path("/run/quorate/ended-file-systems")
-"""The folder with one file for each file system that was ended on this node since its last mount."""
+"""Directory of marker files for the file systems that were shut down since their last mount."""
 IDLE_LIMIT_S: Final = 5.0
-"""Seconds in which the last writes must have reached the device after a file system was shut down."""
+"""Seconds to wait for in-flight writes to reach the device after a shutdown."""
 PROGRAMS_END_S: Final = 0.01
-"""Seconds in which the programs that were just killed end, before their file system is shut down."""
+"""Seconds that killed programs get to exit before their file system is shut down."""
 RETRY_PAUSE_S: Final = 0.1
 UNMOUNT_TRIES: Final = 20
-"""Programs that use a mount are being killed, and may need a moment to end."""
+"""Number of unmount attempts. Killed users of a mount may need a moment to exit."""
 
 _SHUT_DOWN: Final = 0x8004_587D
-"""The request `XFS_IOC_GOINGDOWN`, which is the same for ext4."""
+"""The `XFS_IOC_GOINGDOWN` ioctl, which ext4 shares."""
 _WRITE_NOTHING: Final = 2
 _WRITE_EVERYTHING: Final = 0
 
@@ -65,14 +64,14 @@ _NOSUID_NODEV_NOEXEC_NOATIME: Final = 0x1E
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """A process that uses a mount, so that the mount cannot be removed."""
+    """A process that keeps a mount busy."""
 
     pid: int
     program: str
     mount_number: int
 
     def send(self, signal_number: int) -> None:
-        """Send a signal to the process if it still uses the mount. A later process with the same id gets none."""
+        """Signal the process if it still uses the mount. Safe against PID reuse."""
         with contextlib.suppress(ProcessLookupError):
             handle = os.pidfd_open(self.pid)
             try:
@@ -83,10 +82,7 @@ class Holder:
 
 
 def real_path(device: str) -> str:
-    """Return the path of a device that the kernel uses, because names below /dev/disk are links.
-
-    Return the source of a network file system unchanged.
-    """
+    """Resolve symlinks such as /dev/disk/* to the kernel's device path. Leave network sources unchanged."""
     return device if is_network_source(device) else os.path.realpath(device)
 
 
@@ -96,7 +92,7 @@ def mounts_of(device: str) -> list[Mount]:
 
 
 def device_number(device: str) -> int:
-    """Return the number of a block device. Raises OSError, also if this path is no block device."""
+    """Return the device number (`st_rdev`). Raises OSError, also if the path is not a block device."""
     status = Path(device).stat()
     if not status.st_rdev or not Path(device).is_block_device():
         raise OSError(errno.ENOTBLK, f"{device} is no block device")
@@ -113,14 +109,14 @@ def is_released(device: str) -> bool:
     try:
         os.close(os.open(device, os.O_RDONLY | os.O_EXCL | os.O_CLOEXEC))
     except OSError as problem:
-        if problem.errno not in {errno.EBUSY, errno.ENOENT, errno.EMEDIUMTYPE}:  # the last: DRBD is not primary
+        if problem.errno not in {errno.EBUSY, errno.ENOENT, errno.EMEDIUMTYPE}:  # EMEDIUMTYPE: DRBD is not primary
             raise
         return problem.errno != errno.EBUSY
     return True
 
 
 def mount_without_point(device: str, kind: str) -> int:
-    """Mount a file system without a mount point, and return the descriptor of the mount. Raises OSError."""
+    """Create a detached mount with fsmount(2), and return its file descriptor. Raises OSError."""
 
     def call(*arguments: int | bytes | None) -> int:
         result = int(_LIBC.syscall(*(ctypes.c_long(one) if isinstance(one, int) else one for one in arguments)))
@@ -139,13 +135,14 @@ def mount_without_point(device: str, kind: str) -> int:
 
 
 def has_failed(mount: Mount) -> bool:
-    """Return True if the kernel refuses to write a file system after an error, although its mount is not read-only.
+    """Return True if the kernel has blocked writes after an error, although the mount is still read-write.
 
-    Since Linux 6.15, ext4 says so in its options. XFS only refuses each access. Neither question waits for the disk.
+    Since Linux 6.15, ext4 shows this in its mount options. XFS just fails every access. Neither check waits for the
+    disk.
     """
     if mount.type != "xfs":
         return not mount.options.isdisjoint({"emergency_ro", "shutdown"})
-    with contextlib.suppress(OSError):  # an error on the way to the mount says nothing about the mount
+    with contextlib.suppress(OSError):  # a failed path lookup says nothing about the mount itself
         folder = os.open(mount.point, os.O_PATH | os.O_CLOEXEC)
         try:
             os.fstat(folder)
@@ -158,24 +155,24 @@ def has_failed(mount: Mount) -> bool:
 
 
 def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
-    """Let every later access to a file system fail, and write nothing to its device any more. Raises OSError.
+    """Shut down a file system: later accesses fail, and nothing more is written. Raises OSError.
 
-    With `write_everything`, first write all data that programs have already given to the kernel.
+    With `write_everything`, flush dirty data first.
     """
     if mount.type not in CAN_BE_SHUT_DOWN:
         raise OSError(errno.ENOTSUP, f"the kernel cannot shut down {mount.type}")
     try:
         folder = os.open(mount.point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError as problem:
-        # After a shutdown, XFS opens no folder any more, also at the other mounts of the same file system. The mount of
-        # a single file, as containers have them, is no folder.
+        # After a shutdown, XFS fails to open directories on all mounts of the file system. And a single-file bind
+        # mount, as containers use, is not a directory.
         others = mounts_of_device(mount.source, mount.device) if problem.errno in {errno.EIO, errno.ENOTDIR} else []
         if not any(was_shut_down(other) or (other.type == "xfs" and has_failed(other)) for other in others):
             raise
         _record(mount)
         return
     try:
-        # If the file system was unmounted meanwhile, this folder belongs to another one, perhaps that of the machine.
+        # After a concurrent unmount, this directory belongs to another file system, perhaps the root one.
         if os.fstat(folder).st_dev != mount.device:
             raise OSError(errno.ESTALE, f"another file system is mounted on {mount.point} now")
         shut_down_at(folder, write_everything=write_everything)
@@ -185,15 +182,15 @@ def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
 
 
 def shut_down_at(folder: int, *, write_everything: bool = False) -> None:
-    """Shut down the file system of an open folder, as `shut_down` does. Raises OSError."""
+    """Like `shut_down`, but for an open directory descriptor. Raises OSError."""
     fcntl.ioctl(folder, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if write_everything else _WRITE_NOTHING))
 
 
 def drop_cache(device: str) -> None:
-    """Forget the blocks of an unmounted device that this node has read. Raises OSError.
+    """Drop the page cache of an unmounted device. Raises OSError.
 
-    Another node may have changed them. The kernel keeps them as long as any program has the device open, and a mount
-    would use them.
+    Another node may have changed the blocks. The kernel caches them while any process has the device open, and a mount
+    would use the stale data.
     """
     opened = os.open(device, os.O_RDONLY | os.O_CLOEXEC)
     try:
@@ -203,7 +200,7 @@ def drop_cache(device: str) -> None:
 
 
 def flush_device(device: str, number: int) -> None:
-    """Write the cache of a device, and wait until no access to the device is under way. Raises OSError."""
+    """Flush a device's write cache, and wait until no I/O is in flight. Raises OSError."""
     if is_ended_device(number):
         return
     opened = os.open(device, os.O_RDWR | os.O_CLOEXEC)
@@ -215,10 +212,10 @@ def flush_device(device: str, number: int) -> None:
 
 
 def wait_until_idle(device: str, number: int) -> None:
-    """Wait until no access to a device is under way. Raises OSError."""
+    """Wait until a device has no I/O in flight. Raises OSError."""
     description = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
     if (description / "dm").exists():
-        # The kernel does not count the writes that multipath keeps until a path is back. A read waits behind them.
+        # `inflight` omits writes that multipath queues while no path is up. A read waits behind them.
         opened = os.open(device, os.O_RDONLY | os.O_DIRECT | os.O_CLOEXEC)
         try:
             with mmap.mmap(-1, mmap.PAGESIZE) as page, contextlib.suppress(OSError):  # then the writes have failed too
@@ -260,7 +257,7 @@ def _uses(process: Path, mount_number: int) -> bool:
     return False
 
 
-# ---------------------------------------------------------------- the end of a lease
+# ---------------------------------------------------------------- lease expiry
 
 
 def _record_path(number: int) -> Path:
@@ -268,7 +265,7 @@ def _record_path(number: int) -> Path:
 
 
 def _record(mount: Mount) -> None:
-    """Remember that this mount was shut down, because the kernel does not tell."""
+    """Record that this mount was shut down, because the kernel does not report it."""
     ENDED.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = _record_path(mount.device)
     former = path.read_text().split() if path.exists() else []
@@ -283,7 +280,7 @@ def was_shut_down(mount: Mount) -> bool:
 
 
 def forget_end(number: int) -> None:
-    """Forget that the file system of a device was ended, before the device is mounted again."""
+    """Clear the shutdown markers of a device before it is mounted again."""
     _record_path(number).unlink(missing_ok=True)
     _proof_path(number).unlink(missing_ok=True)
 
@@ -293,10 +290,10 @@ def _proof_path(number: int) -> Path:
 
 
 def end_file_system(device: str, number: int) -> int:
-    """Let nothing on this node write to a device any more.
+    """Stop all writes from this node to a device.
 
-    Return -1 if that is proven already. Otherwise return the pid handle of a process that works on it. When this
-    process has ended, call this function again. Raises OSError if the process cannot be started.
+    Return -1 if that is already proven. Otherwise return the pidfd of a child that works on it, and call again when the
+    child exits. Raises OSError if the fork fails.
     """
     mounts = mounts_of_device(device, number)
     # A file system that was mounted after the proof makes the proof invalid.
@@ -309,10 +306,7 @@ def end_file_system(device: str, number: int) -> int:
 
 
 def end_network_file_system(source: str) -> int:
-    """Let no program on this node use a network file system any more.
-
-    The result has the same meaning as that of `end_file_system`. Raises OSError.
-    """
+    """Stop all use of a network file system on this node. Returns and raises like `end_file_system`."""
     if is_released(source):
         return -1
     child = os.fork()
@@ -320,7 +314,7 @@ def end_network_file_system(source: str) -> int:
         try:
             with contextlib.suppress(OSError):
                 os.closerange(0, os.sysconf("SC_OPEN_MAX"))
-                _kill_and_unmount(mounts_of_source(source), force=True)  # the server may not answer
+                _kill_and_unmount(mounts_of_source(source), force=True)  # the server may be unresponsive
                 if not mounts_of_source(source):
                     signal_namespaces_of_users(source, 0, signal.SIGKILL)
             time.sleep(RETRY_PAUSE_S)
@@ -337,7 +331,7 @@ def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
 
 
 def _unmount_later(mounts: list[Mount]) -> None:
-    """Unmount in a process of its own, which ends in the same way as its caller."""
+    """Unmount in a forked child, which returns through the caller's exit path."""
     if os.fork() == 0:
         for _ in range(UNMOUNT_TRIES):
             if not unmount_all([mount for mount in all_mounts() if _identity(mount) in map(_identity, mounts)]):
@@ -350,10 +344,10 @@ def _identity(mount: Mount) -> tuple[int, int]:
 
 
 def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
-    """Shut the file system down and flush its device. Leave a proof if both have succeeded."""
+    """Shut down the file system and flush its device. On success, create the proof marker."""
     try:
         with contextlib.suppress(OSError):
-            # If the storage does not answer, this process stays. It must not keep the sockets of its parent.
+            # This process can hang on unresponsive storage, so it must not hold its parent's sockets.
             os.closerange(0, os.sysconf("SC_OPEN_MAX"))
             time.sleep(PROGRAMS_END_S)
             for mount in mounts:
@@ -361,8 +355,8 @@ def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
                     shut_down(mount)
                 else:  # unmounting writes, but the group starts elsewhere only after the proof
                     _kill_and_unmount([mount])
-            # With Linux 6.1, the unmount of ext4 writes the superblock even now. So it comes before the proof, unless
-            # a program prevents it, or a mount inside could hang.
+            # On Linux 6.1, unmounting ext4 writes the superblock even after a shutdown. So unmount before the proof,
+            # unless the mount is busy or a submount could hang.
             left = mounts_of_device(device, number)  # the shutdown has changed their options
             if len(with_inner_mounts(left)) == len(left):
                 unmount_all([mount for mount in left if _identity(mount) in map(_identity, mounts)])
@@ -372,8 +366,8 @@ def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
                 _proof_path(number).touch()
                 _unmount_later(mounts)  # nobody waits for programs that still use a mount
                 os._exit(0)
-            if not mounts_of_device(device, number):  # only copies are left, which this process cannot shut down
+            if not mounts_of_device(device, number):  # only mounts in other namespaces are left
                 signal_namespaces_of_users(device, number, signal.SIGKILL)
         time.sleep(RETRY_PAUSE_S)
-    finally:  # after any other error too: otherwise, this process would go on as a second sentinel
+    finally:  # on any error too, or this child would continue as a second sentinel
         os._exit(1)

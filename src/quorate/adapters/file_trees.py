@@ -1,15 +1,12 @@
-"""Read a tree of files from disk as a value, and write it back.
+"""Read a directory tree into a value, and write it back.
 
-The value contains the content, mode, owner and extended attributes of each file, and the target of each link. To
-replace a file, the module writes a file with another name, flushes it and renames it. So a reader sees either the
-former file or the new one. Files in the folder that are not in the value are removed. If a file changes while it is
-read, the whole tree must be read again later (`TreeChanging`). The module neither reads nor changes devices, sockets
-and pipes.
+The value holds each file's content, mode, owner and xattrs, and each symlink's target. Files are replaced atomically
+(write, fsync, rename), and files that are not in the value are removed. If a file changes while it is read, the whole
+read must be retried (`TreeChanging`). Devices, sockets and FIFOs are ignored.
 
-The user who owns a tree can replace its folders with links at any moment, and root must not follow these links.
-Therefore every folder is opened from its parent folder, never by its path, and every change is made to the file or
-folder that was opened. The user can also create files without end. Therefore the module counts the names in a folder
-while it reads them, and stops if there are too many.
+The owner of a tree can swap its directories for symlinks at any time, and root must not follow them. So every directory
+is opened relative to its parent's descriptor, and every change goes through a descriptor. The owner can also create
+unlimited files, so a listing is aborted if it has too many entries.
 """
 
 from __future__ import annotations
@@ -27,15 +24,14 @@ from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB, FileEntry, FileT
 from quorate.model.base import LocalValue
 
 MAX_DEPTH: Final = 100
-"""The largest number of folder levels in a tree. The number is limited because every folder on the way down stays
-open."""
+"""Maximum depth of a tree. It is limited because every ancestor directory stays open."""
 ENTRY_BYTES: Final = 512
-"""The number of bytes that each file, folder and link counts in addition to its content."""
+"""Bytes charged for each file, directory and symlink, in addition to its content."""
 MAX_ATTRIBUTES_BYTES: Final = 64 << 10
-"""The largest size of the extended attributes of one file, in bytes. Most file systems allow 4 KiB."""
+"""Maximum size of one file's extended attributes. Most file systems allow 4 KiB."""
 
 _NEW: Final = "new"
-"""The name of a new file in its temporary folder."""
+"""Name of a new file in its temporary directory."""
 _FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
@@ -51,13 +47,13 @@ class TreeTooLarge(Exception):
 
 
 class TreeChanging(Exception):
-    """Raised if a file was changed while it was read. Read the tree again later."""
+    """Raised if a file changed while it was read. Retry later."""
 
 
 class _Found(LocalValue):
-    """A file, folder or link that was found in a tree.
+    """A file, directory or symlink called `name` in the open directory `folder`.
 
-    Its name is `name` in the open folder `folder`. If it is a folder, `opened` is its own descriptor.
+    For a directory, `opened` is its own descriptor.
     """
 
     path: str
@@ -68,7 +64,7 @@ class _Found(LocalValue):
 
 
 def tree_metadata(root: Path) -> tuple[tuple[str, int, int, int, int, int], ...]:
-    """Return names, times, sizes, inodes and modes of all files, which show if any file has changed.
+    """Return path, times, size, inode and mode of every entry, for change detection.
 
     Raises OSError, TreeTooLarge, TreeChanging.
     """
@@ -94,7 +90,7 @@ def read_tree(root: Path, limit_bytes: int) -> FileTree:
 
 
 def _walk_tree(root: Path) -> Iterator[_Found]:
-    """Yield `root` and all files, folders and links below it, sorted by path. Yield nothing if there is no `root`."""
+    """Yield `root` and all entries below it, sorted by path. Yield nothing if `root` does not exist."""
     with contextlib.ExitStack() as stack:
         try:
             location = stack.enter_context(locate_file(str(root), follow=False))
@@ -104,11 +100,11 @@ def _walk_tree(root: Path) -> Iterator[_Found]:
 
 
 class _Walk:
-    """Goes through all files and folders of a tree once, sorted by path."""
+    """One traversal of a tree, sorted by path."""
 
     def __init__(self) -> None:
         self._left_bytes = MAX_CHECKPOINT_KIB << 10
-        """The number of bytes that may still be used for names and paths."""
+        """Remaining byte budget for names and paths."""
 
     def walk(self, folder: int, name: str, path: str, depth: int) -> Iterator[_Found]:
         status = _stat_entry(folder, name)
@@ -147,14 +143,14 @@ def _open_folder(folder: int, name: str, depth: int = 0) -> int:
 
 
 def _names(opened: int) -> Iterator[str]:
-    """Yield the names in a folder, even if files are removed from it at the same time."""
+    """Yield the names in a directory. Tolerates concurrent removals."""
     with os.scandir(opened) as entries:
         for entry in entries:
             yield entry.name
 
 
 def _is_temporary(name: str) -> bool:
-    """Return True if `_closed_folder` has made the folder with this name."""
+    """Return True if the name is that of a `_closed_folder`."""
     return name.startswith(".quorate-") and name.endswith(".partial")
 
 
@@ -197,9 +193,9 @@ def _make_entry(path: str, descriptor: int, status: os.stat_result, content: byt
 
 
 def write_tree(root: Path, tree: FileTree) -> None:
-    """Make the files below `root` equal to the tree.
+    """Make the files below `root` match the tree.
 
-    Raises OSError, TreeChanging. After an error, call `write_tree` again: it then does what is still to do.
+    Raises OSError, TreeChanging. Idempotent: after an error, call it again.
     """
     below: dict[str, dict[str, FileEntry]] = {}
     for entry in tree.entries:
@@ -224,7 +220,7 @@ def _put(folder: int, name: str, entry: FileEntry, below: dict[str, dict[str, Fi
         os.mkdir(name, 0o700, dir_fd=folder)
     opened = _open_folder(folder, name)
     try:
-        with contextlib.suppress(PermissionError):  # nobody must find a new folder that belongs to root
+        with contextlib.suppress(PermissionError):  # chown first, so that the new directory is not seen owned by root
             os.fchown(opened, entry.user, entry.group)
         wanted = below.get(entry.path, {})
         for former in _names(opened):
@@ -245,9 +241,9 @@ def _stat_entry(folder: int, name: str) -> os.stat_result | None:
 
 
 def _remove(folder: int, name: str, depth: int = 0, *, devices: bool = False) -> None:
-    """Remove a file, or a folder with everything in it.
+    """Remove a file, or a directory recursively.
 
-    Devices, sockets and pipes are kept, with the folders that contain them, unless `devices` is True.
+    Unless `devices` is True, keep devices, sockets and FIFOs, and the directories that contain them.
     """
     there = _stat_entry(folder, name)
     if there is None:
@@ -259,7 +255,7 @@ def _remove(folder: int, name: str, depth: int = 0, *, devices: bool = False) ->
                 _remove(opened, below, depth + 1, devices=devices)
         finally:
             os.close(opened)
-        with contextlib.suppress(OSError):  # the folder may still contain a device, socket or pipe
+        with contextlib.suppress(OSError):  # the directory may still contain a device, socket or FIFO
             os.rmdir(name, dir_fd=folder)
     elif devices or stat.S_ISREG(there.st_mode) or stat.S_ISLNK(there.st_mode):
         os.unlink(name, dir_fd=folder)
@@ -286,10 +282,10 @@ def _put_file(folder: int, name: str, entry: FileEntry) -> None:
 
 @contextlib.contextmanager
 def _closed_folder(folder: int) -> Iterator[int]:
-    """Make a temporary folder in an open folder, and open it. Only the user of this process can enter it.
+    """Create and open a private temporary directory inside `folder`. Raises OSError, TreeChanging.
 
-    New files are made there. Otherwise the owner of `folder` could take a new link away while it still belongs to root,
-    and root would later follow this link. Raises OSError, TreeChanging.
+    New files are staged there. Otherwise the owner of `folder` could move a new symlink away while root still owns it,
+    and root would later follow it.
     """
     name = f".quorate-{secrets.token_hex(6)}.partial"
     os.mkdir(name, 0o700, dir_fd=folder)
@@ -310,7 +306,7 @@ def _closed_folder(folder: int) -> Iterator[int]:
 
 
 def _set_attributes(descriptor: int, entry: FileEntry) -> None:
-    """Set owner, extended attributes and mode of an open file or folder."""
+    """Set the owner, xattrs and mode of an open file or directory."""
     with contextlib.suppress(PermissionError):
         os.fchown(descriptor, entry.user, entry.group)
     for name, value in entry.attributes.items():

@@ -1,10 +1,10 @@
-"""Find the processes that keep a file system in use, although they have no open file on a mount of this node.
+"""Find processes that keep a file system busy without an open file on a visible mount.
 
-Any user can make a mount namespace with a private copy of every mount (`unshare -Urm`), which no unmount reaches. Such
-processes are found for certain, so they are ended. Any user can also send an open file into a socket, and never receive
-it. The kernel does not tell which file that is, so such processes are killed only as the last resort.
+Any user can create a mount namespace with private copies of all mounts (`unshare -Urm`), which no unmount reaches. Such
+processes are identified reliably, and killed. Any user can also pass a file descriptor into a Unix socket and never
+receive it. The kernel does not reveal which file it is, so those processes are killed only as a last resort.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _NS_GET_OWNER_UID: Final = 0xB704
 IN_SOCKET: Final = "may have one of its files in a socket"
 IN_MEMORY: Final = "has one of its files in memory"
 RECEIVE_S: Final = 1.0
-"""Seconds in which an ordinary program receives a file that was sent to it."""
+"""Seconds within which a normal program receives a file descriptor that was passed to it."""
 SAMPLES: Final = 50
 FIRST_PERSON: Final = 1000
 """The lowest UID of a regular user: the default of UID_MIN in login.defs(5)."""
@@ -36,20 +36,20 @@ _FILES_IN_SOCKET: Final = re.compile(rb"^scm_fds:\s*[1-9]", re.MULTILINE)
 
 
 def processes() -> Iterator[Path]:
-    """Return the folder in /proc of each process."""
+    """Iterate over the /proc directories of all processes."""
     return (entry for entry in Path("/proc").iterdir() if entry.name.isdigit())
 
 
 def signal_namespaces_of_users(source: str, number: int, signal_number: int) -> list[str]:
-    """Signal each process in a mount namespace of an ordinary user that has a mount of the file system. Name them.
+    """Signal processes in unprivileged mount namespaces that have the file system. Return their names.
 
-    Call this only after the unmount, which removes the copies that are not private. `number` is that of the device, and
-    has no meaning for a network file system. The namespaces of root are left alone: they belong to its services.
+    Call it only after the unmount, which propagates to all non-private mounts. `number` is the device number, and is
+    ignored for a network file system. Root's namespaces are skipped, because they belong to system services.
     """
     named = []
     for process in processes():
-        with contextlib.suppress(OSError):  # the process has ended
-            handle = os.pidfd_open(int(process.name))  # first, so that no later process with this id gets the signal
+        with contextlib.suppress(OSError):  # the process has exited
+            handle = os.pidfd_open(int(process.name))  # first, to guard against PID reuse
             try:
                 if _namespace_owner(process) not in {0, os.geteuid()} and _has_mount(process, source, number):
                     named.append(_title(process))
@@ -60,19 +60,19 @@ def signal_namespaces_of_users(source: str, number: int, signal_number: int) -> 
 
 
 def suspects(source: str, number: int) -> list[str]:
-    """Name the processes that may keep the file system in use, each with the reason. The certain ones are first."""
+    """List the processes that may keep the file system busy, with reasons. Certain ones come first."""
     named = []
     for process, reason in sorted(_suspects(source, number).items(), key=lambda found: found[1] == IN_SOCKET):
-        with contextlib.suppress(OSError):  # the process has ended
+        with contextlib.suppress(OSError):  # the process has exited
             named.append(f"{_title(process)} {reason}")
     return named
 
 
 def kill_suspects_of_users(source: str, number: int) -> list[str]:
-    """Kill the processes of ordinary users that hide a file of the file system, and name them.
+    """Kill unprivileged processes that hold a hidden reference to the file system. Return their names.
 
-    A file in a socket counts only if it stays there, and if no process is known to use the file system. Services are
-    never killed for it, because anybody can send them a file.
+    A descriptor queued in a socket counts only if it stays there, and if no process is known to use the file system.
+    Services are never killed for that, because anybody can send them a descriptor.
     """
     found, named = _suspects(source, number), list[str]()
     chosen = IN_SOCKET if set(found.values()) == {IN_SOCKET} else IN_MEMORY
@@ -92,15 +92,15 @@ def kill_suspects_of_users(source: str, number: int) -> list[str]:
 
 
 def descriptor_infos(process: Path) -> Iterator[bytes]:
-    """Yield what the kernel says about each open file of a process. A file that is just closed hides no other one."""
+    """Yield the fdinfo of each open file of a process, skipping files that are closed meanwhile."""
     for file in (process / "fdinfo").iterdir():
         with contextlib.suppress(FileNotFoundError):
             yield file.read_bytes()
 
 
 def _is_of_a_person(process: Path) -> bool:
-    """Return False for a system user, and for the sandbox of a resource or a container of root."""
-    with contextlib.suppress(OSError):  # the process has ended
+    """Return False for system users, resource sandboxes and root's containers."""
+    with contextlib.suppress(OSError):  # the process has exited
         is_contained = (process / "ns/pid").readlink() != Path("/proc/self/ns/pid").readlink()
         if is_contained and _namespace_owner(process) == 0:
             return False
@@ -113,7 +113,7 @@ def _suspects(source: str, number: int) -> dict[Path, str]:
 
 
 def _suspicion(process: Path, source: str, number: int) -> str:
-    with contextlib.suppress(OSError):  # the process has ended
+    with contextlib.suppress(OSError):  # the process has exited
         is_elsewhere = (process / "ns/mnt").readlink() != Path("/proc/self/ns/mnt").readlink()
         if is_elsewhere and not _has_mount(Path("/proc/self"), source, number) and _has_mount(process, source, number):
             return "has it in another mount namespace"
@@ -133,7 +133,7 @@ def _has_mount(process: Path, source: str, number: int) -> bool:
 
 
 def _namespace_owner(process: Path) -> int:
-    """Return the user who has made the user namespace to which the mount namespace of a process belongs."""
+    """Return the UID that created the user namespace that owns a process's mount namespace."""
     with (process / "ns/mnt").open("rb") as mounts:
         users = fcntl.ioctl(mounts, _NS_GET_USERNS)
     try:
@@ -143,7 +143,7 @@ def _namespace_owner(process: Path) -> int:
 
 
 def _title(process: Path) -> str:
-    """Return the name, the id and the user of a process. Its user chooses the name, so only plain characters stay."""
+    """Format the name, PID and user of a process. The name is user-controlled, so it is sanitized."""
     status = (process / "status").read_bytes().decode("ascii", "replace")
     fields = dict(line.partition(":\t")[::2] for line in status.split("\n"))
     name, user = re.sub(r"[^\w.-]", "?", fields["Name"]), fields["Uid"].split()[0]

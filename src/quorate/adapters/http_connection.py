@@ -1,4 +1,4 @@
-"""The server's side of an HTTP connection, for the REST API and the console."""
+"""The server side of an HTTP connection, for the REST API and the console."""
 
 from __future__ import annotations
 
@@ -12,29 +12,28 @@ from quorate.runtime.overriding import override
 
 
 class TimedProtocol(H11Protocol):
-    """Ends a connection whose request does not arrive in time. uvicorn waits for a head or a body without a limit."""
+    """Adds a timeout for receiving a request. uvicorn waits for headers and body indefinitely."""
 
     request_limit_s = 20.0
-    """The longest time until a request is complete: from the connection, or from the last answer. The answer can take
-    any time."""
+    """Seconds to receive a complete request, from connecting or from the last response. Responses have no timeout."""
     _deadline: asyncio.TimerHandle | None = None
 
     @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Begin to wait for the first request."""
+        """Start the timeout for the first request."""
         assert isinstance(transport, asyncio.Transport)
         super().connection_made(transport)
         self._set_deadline(is_receiving=True)
 
     @override
     def handle_events(self) -> None:
-        """Handle what has arrived. uvicorn also calls this after each answer."""
+        """Process received data. uvicorn also calls this after each response."""
         super().handle_events()
         self._set_deadline(is_receiving=self.conn.their_state in {h11.IDLE, h11.SEND_BODY})
 
     @override
     def connection_lost(self, exc: Exception | None) -> None:
-        """Let nothing refer to this connection any more, so that its memory is free at once."""
+        """Drop all references to this connection, so that its memory is freed immediately."""
         super().connection_lost(exc)
         self._set_deadline(is_receiving=False)
         self._unset_keepalive_if_required()

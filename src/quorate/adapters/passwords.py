@@ -1,6 +1,6 @@
-"""Hash passwords, and check them (Argon2id, RFC 9106).
+"""Hash and verify passwords with Argon2id (RFC 9106).
 
-Both take 30 ms to 200 ms on purpose, so call them in a thread.
+Both deliberately take 30 to 200 ms, so call them in a thread.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ SALT_BYTES: Final = 16
 HASH_BYTES: Final = 32
 ITERATIONS: Final = 2
 MEMORY_KIB: Final = 19 * 1024
-"""The parameters that OWASP recommends at least."""
+"""The minimum parameters that OWASP recommends."""
 
 
 def hash_password(password: str) -> str:
@@ -27,7 +27,7 @@ def hash_password(password: str) -> str:
 
 
 def is_password(password: str, known_hash: str) -> bool:
-    """Return True if the hash is that of the password."""
+    """Return True if the password matches the hash."""
     try:
         Argon2id.verify_phc_encoded(password.encode(), known_hash)
     except (InvalidKey, ValueError):
@@ -38,4 +38,4 @@ def is_password(password: str, known_hash: str) -> bool:
 NOBODYS_HASH: Final = (
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 )
-"""A hash that no password has. It is checked for unknown names, so that the time of an answer does not tell them."""
+"""A hash that matches no password. Verifying it for unknown users prevents user enumeration by timing."""

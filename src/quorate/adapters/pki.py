@@ -1,13 +1,12 @@
-"""The two certificate authorities of a cluster, and the certificates that they sign (design §8).
+"""The cluster's two CAs, and the certificates that they issue (design §8).
 
-The node authority signs the certificates of etcd and of the REST server. The user authority signs only the clients of
-the REST API, because etcd accepts every certificate of its own authority. No certificate says what its owner may do:
-the database knows nodes and people by their public keys (`control.execution.access`).
+The node CA signs the certificates of etcd and of the REST server. The user CA signs only REST API clients; it is
+separate because etcd accepts every certificate from its CA. Certificates carry no permissions: the store identifies
+nodes and users by their public keys (`control.execution.access`). A replicated resource has its own CA, which grants no
+access to the cluster (decision 0225).
 
-A replicated resource has an authority of its own, which opens nothing of the cluster (decision 0225).
-
-The functions take and return certificates and keys as PEM bytes, and `write_files` writes such bytes to disk. Keys are
-EC P-256. `quorate.certificates` reads certificates.
+Certificates and keys (EC P-256) are passed as PEM bytes, and `write_files` stores them. `quorate.certificates` parses
+certificates.
 """
 
 from __future__ import annotations
@@ -35,21 +34,18 @@ NODE_DAYS: Final = 10 * 365
 CLUSTER_DAYS: Final = 800
 """Some browsers accept no server certificate that is valid for more than 825 days."""
 BACKDATED_HOURS: Final = 24
-"""The number of hours by which the start of a new certificate lies in the past.
-
-The clocks of two machines that meet for the first time may differ.
-"""
+"""Hours by which new certificates are backdated, to allow for clock skew."""
 ALWAYS: Final = (dt.datetime(1970, 1, 1, tzinfo=dt.UTC), dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC))
-"""The validity of the certificates of resources (RFC 5280 §4.1.2.5). So no wrong clock can stop a replication."""
+"""Unlimited validity for resource certificates (RFC 5280 §4.1.2.5), so that a wrong clock cannot stop replication."""
 
 NODE_UNIT, WITNESS_UNIT, USER_UNIT, CLUSTER_UNIT = "node", "witness", "user", "cluster"
-"""The organisational units in certificates. Units only inform people who read a certificate; no decision uses them."""
+"""Organizational units (OU) in certificates. They are informational only."""
 
 _Validity = tuple[dt.datetime, dt.datetime]
 
 
 class BadRequest(ValueError):
-    """Raised if a certificate request cannot be read, or was not signed with its own key."""
+    """Raised if a CSR is malformed, or is not signed with its own key."""
 
 
 class Issued(LocalValue):
@@ -60,31 +56,31 @@ class Issued(LocalValue):
 
 
 def make_authority(common_name: str) -> Issued:
-    """Return a new self-signed certificate authority, which cannot sign further authorities."""
+    """Create a self-signed CA that cannot sign intermediate CAs."""
     return _authority(ec.generate_private_key(ec.SECP256R1()), common_name, _for_days(AUTHORITY_DAYS))
 
 
 def derive_authority(seed: bytes, common_name: str) -> Issued:
-    """Return the authority of a resource. The same 32 random bytes give the same key on every node."""
+    """Derive a resource's CA from a seed. The same 32 random bytes give the same key on every node."""
     return _authority(_derive_key(seed), common_name, ALWAYS)
 
 
 def derive_replica(authority: Issued, seed: bytes, common_name: str, node: str) -> Issued:
-    """Return the certificate and key with which the replica of a node is server and client of the other replicas."""
+    """Derive the server and client certificate, and the key, of one node's replica."""
     key, usage = _derive_key(seed), [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(node, NameOID.COMMON_NAME, common_name)
     return Issued(_sign_leaf(authority, key.public_key(), subject, ALWAYS, usage, None), _key_pem(key))
 
 
 def empty_revocation_list(authority: Issued) -> bytes:
-    """Return a list which says that an authority has revoked no certificate."""
+    """Return an empty CRL signed by the CA."""
     issuer = x509.load_pem_x509_certificate(authority.certificate).subject
     builder = x509.CertificateRevocationListBuilder().issuer_name(issuer).last_update(ALWAYS[0]).next_update(ALWAYS[1])
     return builder.sign(_load_key(authority.key), hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 
 def _derive_key(seed: bytes) -> ec.EllipticCurvePrivateKey:
-    # With 255 bits and without zero, each number is a valid key of this curve.
+    # Every nonzero 255-bit number is a valid key on this curve.
     return ec.derive_private_key((int.from_bytes(seed, "big") >> 1) + 1, ec.SECP256R1())
 
 
@@ -100,15 +96,15 @@ def _authority(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validi
 
 
 def read_authority(folder: Path, certificate: str, key: str) -> Issued:
-    """Return the authority in these files that signs new certificates. Raises OSError and ValueError."""
+    """Load the signing CA from its certificate and key files. Raises OSError and ValueError."""
     return signing_authority((folder / certificate).read_text(), (folder / key).read_bytes())
 
 
 def signing_authority(authorities: str, key: bytes) -> Issued:
-    """Return the authority that has this key. Raises ValueError if no certificate in `authorities` fits the key.
+    """Return the CA in the bundle `authorities` that matches the key. Raises ValueError if none does.
 
-    The other authorities are trusted, but sign no new certificates. If a replacement of the keys is interrupted, the
-    key of the first certificate can be missing.
+    The others are trusted, but issue no certificates. After an interrupted key rotation, the key of the first
+    certificate can be missing.
     """
     for certificate in certificates(authorities):
         if matches(certificate.encode(), key):
@@ -117,19 +113,19 @@ def signing_authority(authorities: str, key: bytes) -> Issued:
 
 
 def make_key() -> bytes:
-    """Return a new private key."""
+    """Generate a private key."""
     return _key_pem(ec.generate_private_key(ec.SECP256R1()))
 
 
 def make_request(key: bytes, common_name: str) -> bytes:
-    """Return a certificate request for a key. The request proves that its sender has the private key."""
+    """Create a certificate signing request (CSR), which proves possession of the key."""
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     request = x509.CertificateSigningRequestBuilder().subject_name(name).sign(_load_key(key), hashes.SHA256())
     return request.public_bytes(serialization.Encoding.PEM)
 
 
 def request_key_hash(request: bytes) -> str:
-    """Return the SHA-256 hash of the public key in a request, in hexadecimal. Raises BadRequest."""
+    """Return the hex SHA-256 of the public key in a CSR. Raises BadRequest."""
     digest = hashes.Hash(hashes.SHA256())
     digest.update(_public_bytes(_requested_key(request)))
     return digest.finalize().hex()
@@ -138,27 +134,25 @@ def request_key_hash(request: bytes) -> str:
 def sign_node(
     authority: Issued, request: bytes, common_name: str, host_names: Iterable[str], unit: str = NODE_UNIT
 ) -> bytes:
-    """Return a node's certificate, valid for `host_names` (addresses and names).
+    """Issue a node's certificate for `host_names` (IP addresses and DNS names). Raises BadRequest.
 
-    Raises BadRequest. The node uses this certificate as server, client and peer of etcd. Only the public key is taken
-    from the request.
+    The node uses it as server, client and etcd peer. Only the public key is taken from the CSR.
     """
     public = _requested_key(request)
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     alternatives = x509.SubjectAlternativeName(
         [_general_name(host_name) for host_name in dict.fromkeys(host_names) if host_name]
     )
-    # etcd 3.4 takes the common name of a client's certificate as a user of etcd, and logs a warning at every request
-    # through its gateway. Therefore the certificate has the name of a node in another attribute (and among the
-    # alternative names).
+    # etcd 3.4 treats a client certificate's CN as an etcd user, and logs a warning for every request through its
+    # gateway. So the node name goes into another attribute (and the SANs).
     subject = _subject(unit, NameOID.PSEUDONYM, common_name)
     return _sign_leaf(authority, public, subject, _for_days(NODE_DAYS), usage, alternatives)
 
 
 def sign_cluster(authority: Issued, key: bytes, host_names: Iterable[str]) -> bytes:
-    """Return the certificate of the cluster's own address, valid for `host_names` (addresses and names).
+    """Issue the server certificate for the cluster's own address, valid for `host_names`.
 
-    It is no certificate of a client, so the database does not accept it.
+    It does not allow client authentication, so etcd does not accept it.
     """
     usage, subject = [ExtendedKeyUsageOID.SERVER_AUTH], _subject(CLUSTER_UNIT, NameOID.PSEUDONYM, "cluster")
     alternatives = x509.SubjectAlternativeName([_general_name(host_name) for host_name in host_names])
@@ -166,7 +160,7 @@ def sign_cluster(authority: Issued, key: bytes, host_names: Iterable[str]) -> by
 
 
 def belong_together(certificate: bytes, key: bytes) -> bool:
-    """Return True if both can be read, and the private key is that of the certificate. Any kind of key is accepted."""
+    """Return True if both parse and the private key matches the certificate. Accepts any key type."""
     try:
         read = x509.load_pem_x509_certificate(certificate)
         read_certificate(read.public_bytes(serialization.Encoding.DER))
@@ -179,14 +173,14 @@ def belong_together(certificate: bytes, key: bytes) -> bool:
 
 
 def sign_user(authority: Issued, request: bytes, common_name: str, expires_s: int) -> bytes:
-    """Return the certificate with which a person can use the API. Raises BadRequest."""
+    """Issue a user's client certificate for the API. Raises BadRequest."""
     valid, usage = _until(dt.datetime.fromtimestamp(expires_s, dt.UTC)), [ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(USER_UNIT, NameOID.COMMON_NAME, common_name)
     return _sign_leaf(authority, _requested_key(request), subject, valid, usage, None)
 
 
 def matches(certificate: bytes, key: bytes) -> bool:
-    """Return True if the certificate can be read and belongs to that private key."""
+    """Return True if the certificate parses and matches the EC private key."""
     try:
         read = x509.load_pem_x509_certificate(certificate)
         read_certificate(read.public_bytes(serialization.Encoding.DER))
@@ -197,10 +191,7 @@ def matches(certificate: bytes, key: bytes) -> bool:
 
 
 def write_files(folder: Path, contents: Mapping[str, bytes]) -> None:
-    """Write certificates and keys as new files into a folder of their own.
-
-    All files are on disk when the function returns. Only the owner of the files can read the private keys.
-    """
+    """Write certificates and keys into their own directory, and fsync them. Keys get mode 0600."""
     make_folder(folder, 0o700)
     for name, content in contents.items():
         mode = 0o600 if name.endswith(".key") else 0o644
@@ -293,10 +284,9 @@ def _requested_key(request: bytes) -> ec.EllipticCurvePublicKey:
     try:
         loaded = x509.load_pem_x509_csr(request)
         public = loaded.public_key()
-        # The kind of the key is checked before the signature, because the check of an unusual RSA signature takes as
-        # long as a hundred requests.
+        # Check the key type first: verifying an unusual RSA signature costs as much as a hundred requests.
         valid = isinstance(public, ec.EllipticCurvePublicKey) and loaded.is_signature_valid
-    except Exception as problem:  # the library raises its own and the backend's errors for damaged input
+    except Exception as problem:  # for corrupt input, the library raises its own errors and the backend's
         raise BadRequest(f"this is not a certificate request: {problem}") from problem
     if not valid or not isinstance(public, ec.EllipticCurvePublicKey):
         raise BadRequest("the request is not signed with its own elliptic curve key")

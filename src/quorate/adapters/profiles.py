@@ -1,7 +1,7 @@
-"""Saves and loads profiles. A profile contains what a person needs to connect to a cluster over the network.
+"""Save and load client contexts: the endpoints and credentials for connecting to a cluster remotely.
 
-Profiles lie in `~/.config/quorate/profiles`. If QUORATE_ROOT is set, profiles lie in `etc/quorate/profiles` below this
-folder, so that several nodes on one machine do not share profiles.
+They are stored in `~/.config/quorate/profiles`. If QUORATE_ROOT is set, they are in `etc/quorate/profiles` below it, so
+that nodes on one machine do not share them.
 """
 
 from __future__ import annotations
@@ -21,21 +21,20 @@ FILES: Final = ("client.pem", "client.key", "node-ca.pem", "profile.json")
 
 
 class Profile(Value, frozen=True, kw_only=True):
-    """What one person needs to connect to one cluster. Certificates and keys are PEM."""
+    """One user's endpoints and credentials for one cluster. Certificates and keys are PEM."""
 
     cluster: str
     endpoints: tuple[str, ...]
     certificate: str
     key: str
     authority: str
-    """The certificate of the node authority, which only other programs use. Quorate recognises the nodes by their
-    public keys."""
+    """The node CA's certificate, for other programs. Quorate itself pins the nodes' public keys."""
     servers: tuple[str, ...]
     """SHA-256 hashes of the public keys of the nodes."""
 
 
 def profile_folder() -> Path:
-    """Return the folder that contains the profiles."""
+    """Return the directory that holds the saved contexts."""
     root = os.environ.get("QUORATE_ROOT", "/")
     if root != "/":
         return Path(root) / "etc/quorate/profiles"
@@ -44,20 +43,20 @@ def profile_folder() -> Path:
 
 
 def save_profile(profile: Profile) -> Path:
-    """Save a profile among the profiles of this user. Return its folder, which also contains the PEM files."""
+    """Save a context for this user. Return its directory, which also holds the PEM files."""
     folder = profile_folder() / file_name(profile.cluster)
     write_profile(folder, profile)
     return folder
 
 
 def write_profile(folder: Path, profile: Profile) -> None:
-    """Write the files of a profile, which only their owner can read. Existing files are replaced."""
+    """Write or replace the files of a context, readable only by their owner."""
     with _open_folder(folder, new=False) as (_, opened):
         write_files(opened, profile)
 
 
 def write_files(folder: int, profile: Profile) -> None:
-    """Write the files of a profile into an open folder."""
+    """Write the files of a context into an open directory."""
     contents = (profile.certificate.encode(), profile.key.encode(), profile.authority.encode(), encode(profile))
     for name, content in zip(FILES, contents, strict=True):
         write_file(folder, name, content)
@@ -65,10 +64,9 @@ def write_files(folder: int, profile: Profile) -> None:
 
 @contextlib.contextmanager
 def new_folder(folder: Path) -> Iterator[int]:
-    """Make a folder for a profile and keep it open.
+    """Create a directory for a context and yield its descriptor. Remove it if the `with` block fails.
 
-    Remove the folder again if the `with` block fails. Raises Refused if the folder already exists: another user could
-    have prepared it, and could then read the key.
+    Raises Refused if it already exists: another user could have prepared it in order to read the key.
     """
     with contextlib.ExitStack() as stack:
         try:
@@ -89,10 +87,9 @@ def new_folder(folder: Path) -> Iterator[int]:
 
 @contextlib.contextmanager
 def _open_folder(folder: Path, *, new: bool) -> Iterator[tuple[FileLocation, int]]:
-    """Open the folder of a profile, and create the folder if it is missing.
+    """Open a context's directory, creating it if needed. Raises OSError.
 
-    Raises OSError. The folder may lie in a folder of an ordinary user, who can replace it at any time. Therefore no
-    file is written by its path.
+    An unprivileged owner of the parent can replace it at any time, so no file is written by path.
     """
     with locate_file(str(folder.absolute()), follow=not new, make_folders=not new) as location:
         try:
@@ -111,7 +108,7 @@ def _open_folder(folder: Path, *, new: bool) -> Iterator[tuple[FileLocation, int
 
 
 def load_profiles() -> dict[str, Profile]:
-    """Return all saved profiles by the names of their folders. Raises Refused if a profile is damaged."""
+    """Return all saved contexts by directory name. Raises Refused if one is corrupt."""
     found: dict[str, Profile] = {}
     try:
         paths = sorted(profile_folder().glob("*/profile.json"))
@@ -123,10 +120,10 @@ def load_profiles() -> dict[str, Profile]:
         except Damaged as problem:
             raise Refused([error("profile_damaged", where=str(path), problem=problem)]) from problem
         except OSError:
-            continue  # the profile belongs to another user
+            continue  # the context belongs to another user
     return found
 
 
 def file_name(text: str) -> str:
-    """Return a text as a valid name for a folder: all special characters are replaced by `_`."""
+    """Return a safe directory name, with special characters replaced by `_`."""
     return "".join(character if character.isalnum() or character in "-_." else "_" for character in text)

@@ -1,17 +1,14 @@
-"""Limit the processes and the memory of a program with control groups.
+"""Limit the process count and memory of a program with cgroups.
 
-A control group is made for each program that has a limit. The first process of the program joins the group before it
-executes the program. So all processes that the program starts are in the group, too. The process that supervises the
-program stays outside of the group. Therefore a program that has used up its processes can still be stopped. This node
-makes control groups only where it may: below a unit that systemd has delegated (`Delegate=yes`), or in a hierarchy that
-is not divided.
+Each limited program gets a cgroup, which its main process joins before exec, so all descendants are in it too. The
+supervisor stays outside, so a program that has exhausted its PIDs can still be stopped. Cgroups are created only below
+a unit that systemd has delegated (`Delegate=yes`), or at the root of a hierarchy.
 
-With version 2 of the kernel's interface, only a group without processes may have limited groups below it. Therefore
-`node.sentinel.processor_groups` puts the resource hosts into a group of their own, `hosts`, and the groups of programs
-are made beside it.
+In cgroup v2, a cgroup with processes cannot have limited children. So `node.sentinel.processor_groups` moves the
+resource hosts into the leaf `hosts`, and the programs' cgroups are its siblings.
 
-See Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/{pids,memory}.rst of the kernel. This module imports only the
-standard library, because the sentinel loads it for the name HOSTS.
+See the kernel's Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/{pids,memory}.rst. Standard library only: the
+sentinel loads this module for `HOSTS`.
 """
 
 from __future__ import annotations
@@ -26,19 +23,19 @@ from typing import Final, Literal, Protocol
 
 ROOT: Final = Path("/sys/fs/cgroup")
 HOSTS: Final = "hosts"
-"""The name of the control group that contains the resource hosts (version 2)."""
+"""Name of the cgroup that contains the resource hosts (cgroup v2)."""
 MIB: Final = 1 << 20
 
 Controller = Literal["pids", "memory"]
 
 
 class LimitsUnavailable(Exception):
-    """Raised if this machine cannot enforce the limits of a program. The text says why."""
+    """Raised if this machine cannot enforce a program's limits. The message says why."""
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The largest number of processes and the largest memory that a program may use. 0 means no limit."""
+    """A program's maximum process count and memory. 0 means unlimited."""
 
     processes: int = 0
     memory_mib: int = 0
@@ -46,41 +43,37 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class LimitCounts:
-    """What the limits of a program have done.
-
-    The kernel counts the new processes that it has refused, and the processes that it has killed because memory ran
-    out.
-    """
+    """How often a program has hit its limits: refused forks and OOM kills."""
 
     refused: int = 0
     killed: int = 0
 
 
 class Controllers(Protocol):
-    """The control groups of this machine, in version 1 or version 2 of the kernel's interface."""
+    """The cgroup controllers of this machine, in cgroup v1 or v2."""
 
     def parent(self, controller: Controller) -> Path:
-        """Return the control group below which groups with this controller are made. Raises LimitsUnavailable."""
+        """Return the parent for new cgroups with this controller. Raises LimitsUnavailable."""
         ...
 
     def limit_memory(self, group: Path, most_bytes: int) -> None:
-        """Limit the memory of a control group, and let the group use no swap in addition. Raises OSError."""
+        """Set a cgroup's memory limit, and disallow swap. Raises OSError."""
         ...
 
     def killed(self, group: Path) -> int:
-        """Return how many processes of the group the kernel has killed because memory ran out. Raises OSError."""
+        """Return the number of OOM kills in a cgroup. Raises OSError."""
         ...
 
 
 class Version2:
-    """Version 2 of control groups, which has one hierarchy for all controllers."""
+    """cgroup v2, with one hierarchy for all controllers."""
 
     def __init__(self, root: Path, own: str) -> None:
-        """`root` is the folder of the hierarchy, and `own` is the control group of this process."""
+        """`root` is the hierarchy's mount point, and `own` is this process's cgroup."""
         self._own = root / own.lstrip("/")
 
     def parent(self, controller: Controller) -> Path:
-        """Return the control group above the group of this process. Raise LimitsUnavailable."""
+        """Return the parent of this process's cgroup. Raises LimitsUnavailable."""
         if self._own.name != HOSTS:
             raise LimitsUnavailable(f"the control group {self._own} is not delegated to this node")
         if controller not in (self._own.parent / "cgroup.subtree_control").read_text().split():
@@ -88,32 +81,31 @@ class Version2:
         return self._own.parent
 
     def limit_memory(self, group: Path, most_bytes: int) -> None:
-        """Write the limits of memory and swap. A kernel that does not count swap has no file for its limit."""
+        """Set the memory and swap limits. Without swap accounting, the swap file does not exist."""
         if (group / "memory.swap.max").exists():
             (group / "memory.swap.max").write_text("0")
         (group / "memory.max").write_text(str(most_bytes))
 
     def killed(self, group: Path) -> int:
-        """Return how many processes the kernel has killed, which it counts among the events of the control group."""
+        """Return the number of OOM kills, from memory.events."""
         return _count(group / "memory.events", "oom_kill")
 
 
 class Version1:
-    """Version 1 of control groups, which has one hierarchy for each controller."""
+    """cgroup v1, with one hierarchy per controller."""
 
     def __init__(self, root: Path, own: Mapping[str, str]) -> None:
-        """`root` is the folder of the hierarchies. `own` is the control group of this process for each controller."""
+        """`root` contains the hierarchies. `own` maps each controller to this process's cgroup."""
         self._root = root
         self._own = own
 
     def parent(self, controller: Controller) -> Path:
-        """Return the control group of this process, if it is the root of its hierarchy or is delegated."""
+        """Return this process's cgroup, if it is the root of its hierarchy or is delegated."""
         own = self._own.get(controller)
         if own is None:
             raise LimitsUnavailable(f"this kernel does not have the controller {controller}")
         group = self._root / controller / own.lstrip("/")
-        # systemd marks a delegated group only in its own hierarchy: the one of version 2, or the one without a
-        # controller.
+        # systemd marks delegation only in its own hierarchy: the unified one, or name=systemd.
         marked = (self._root / tree / own.lstrip("/") for tree in ("unified", "systemd"))
         if own != "/" and not any(map(is_delegated, marked)):
             raise LimitsUnavailable(f"the control group {group} is not delegated to this node")
@@ -130,15 +122,15 @@ class Version1:
             (group / "memory.memsw.limit_in_bytes").write_text(str(most_bytes))
 
     def killed(self, group: Path) -> int:
-        """Return how many processes the kernel has killed, which it counts in the state of the control group."""
+        """Return the number of OOM kills, from memory.oom_control."""
         return _count(group / "memory.oom_control", "oom_kill")
 
 
 class ProgramGroup:
-    """The control groups that limit one program."""
+    """The cgroups that limit one program."""
 
     def __init__(self, controllers: Controllers, names: Iterator[str], limits: Limits) -> None:
-        """Make the control groups with the first free one of these names. Raises LimitsUnavailable."""
+        """Create the cgroups with the first free name in `names`. Raises LimitsUnavailable."""
         self._controllers = controllers
         wanted: dict[Controller, int] = {"pids": limits.processes, "memory": limits.memory_mib * MIB}
         self._last = LimitCounts()
@@ -159,11 +151,11 @@ class ProgramGroup:
 
     @property
     def procs_files(self) -> tuple[str, ...]:
-        """The files to which a process writes 0 to join the groups."""
+        """The `cgroup.procs` files to which a process writes 0 to join."""
         return tuple(str(folder / "cgroup.procs") for folder in dict.fromkeys(self._folders.values()))
 
     def limit_counts(self) -> LimitCounts:
-        """Return what the limits have done so far, or, after `remove`, what they had done until the removal."""
+        """Return how often the limits were hit. After `remove`, return the final counts."""
         if not self._folders:
             return self._last
         pids, memory = self._folders.get("pids"), self._folders.get("memory")
@@ -175,10 +167,7 @@ class ProgramGroup:
         return self._last
 
     def remove(self) -> None:
-        """Remove the control groups after the program has ended.
-
-        A group that cannot be removed is replaced when its name is used again.
-        """
+        """Remove the cgroups after the program has exited. Leftovers are replaced when their name is reused."""
         self.limit_counts()
         for folder in set(self._folders.values()):
             with contextlib.suppress(OSError):
@@ -188,12 +177,12 @@ class ProgramGroup:
 
 @functools.cache
 def first_controllers() -> Controllers:
-    """Return the control groups as this process found them first. It can join another control group later."""
+    """Return the cached result of `find_controllers`, from before this process joined another cgroup."""
     return find_controllers()
 
 
 def find_controllers(root: Path = ROOT, own: Path = Path("/proc/self/cgroup")) -> Controllers:
-    """Return the control groups in the version with which this machine can limit programs."""
+    """Detect whether this machine limits programs with cgroup v1 or v2, and return its controllers."""
     groups: dict[str, str] = {}
     for line in own.read_text().splitlines():
         _, names, group = line.split(":", 2)
@@ -204,7 +193,7 @@ def find_controllers(root: Path = ROOT, own: Path = Path("/proc/self/cgroup")) -
 
 
 def is_delegated(group: Path) -> bool:
-    """Return True if systemd has delegated the group to the processes in it."""
+    """Return True if systemd has delegated this cgroup."""
     for name in ("trusted.delegate", "user.delegate"):
         with contextlib.suppress(OSError):
             if os.getxattr(group, name) == b"1":
@@ -213,10 +202,7 @@ def is_delegated(group: Path) -> bool:
 
 
 def _recreate_group(group: Path) -> bool:
-    """Make a control group, and replace an old group of the same name.
-
-    Return False if the old group still has processes. Raises OSError.
-    """
+    """Create a cgroup, replacing a stale one. Return False if that still has processes. Raises OSError."""
     with contextlib.suppress(OSError):
         group.rmdir()
     try:
@@ -227,6 +213,6 @@ def _recreate_group(group: Path) -> bool:
 
 
 def _count(events: Path, key: str) -> int:
-    """Return the number of `key` from a file that consists of lines `key number`. Raises OSError."""
+    """Read one counter from a file of `key number` lines. Raises OSError."""
     found = dict(line.split(maxsplit=1) for line in events.read_text().splitlines() if " " in line)
     return int(found.get(key, 0))

@@ -1,10 +1,10 @@
-"""End the DRBD device of a Replicated Disk, also while its writes wait for a lost peer (decision 0267).
+"""Take down a Replicated Disk's DRBD device, even while writes wait for a lost peer (decision 0267).
 
-A program whose write waits cannot die, and its file system cannot be unmounted. So the writes must go on. But DRBD then
-reports success for each write that had already reached the disk of this node, also if it has no disk any more. The new
-primary lacks these writes. So every process that could hear of them is killed first.
+A process with a blocked write cannot die, and its file system cannot be unmounted, so I/O must be resumed. But DRBD
+then acknowledges every write that had reached the local disk, even after a detach, and the new primary lacks those
+writes. So every process that could see the acknowledgements is killed first.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ from quorate.files import drbd
 
 PROGRAM_LIMIT_S: Final = 10.0
 IDLE_LIMIT_S: Final = 5.0
-"""Seconds in which the disk must finish its work. A request that is given up can still change the disk or memory."""
+"""Seconds to wait for in-flight I/O. An abandoned request can still change the disk or memory."""
 CHECK_INTERVAL_S: Final = 0.01
 RETRY_PAUSE_S: Final = 0.1
 
 
 def end_replicated_disk(minor: int) -> int:
-    """Do the same as `end_now`, in another process. The result is like that of `file_systems.end_file_system`."""
+    """Run `end_now` in a child process. Returns like `file_systems.end_file_system`."""
     if drbd.is_ended(minor):
         return -1
     child = os.fork()
@@ -41,20 +41,20 @@ def end_replicated_disk(minor: int) -> int:
                 end_now(minor)
                 os._exit(0)
             time.sleep(RETRY_PAUSE_S)
-        finally:  # otherwise this process would go on as a second sentinel
+        finally:  # otherwise this child would continue as a second sentinel
             os._exit(1)
     return os.pidfd_open(child)
 
 
 def end_now(minor: int) -> None:
-    """Take a device down. If it is in use, kill its users, and let all further access fail. Raises OSError.
+    """Take a device down. If it is busy, kill its users and fail all further I/O. Raises OSError.
 
-    A device that was in use stays in the kernel without a disk. Call this function again when it is free.
+    A busy device stays in the kernel, diskless. Call this again when it is free.
     """
     name, marks = drbd.resource_name(minor), drbd.marks_of(minor)
     if (status := drbd.read_status(minor)) is None:
         if drbd.STATES.exists():
-            _refusal("down", name)  # this waits for a command that was cancelled while it gave the device its disk
+            _refusal("down", name)  # waits for an attach that was cancelled midway
         return
     if status.has_disk:
         (marks / drbd.ENDED).touch()
@@ -79,7 +79,7 @@ def end_now(minor: int) -> None:
 
 
 def _refusal(*words: str) -> str:
-    """Run drbdsetup. Return what it has against the command, or "" if it has succeeded."""
+    """Run drbdsetup. Return its error message, or "" on success."""
     with os.fdopen(os.memfd_create("drbdsetup"), "w+b") as said:
         outputs = [(os.POSIX_SPAWN_DUP2, said.fileno(), number) for number in (1, 2)]
         pid = os.posix_spawn(drbd.SETUP, (drbd.SETUP, *words), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
@@ -87,7 +87,7 @@ def _refusal(*words: str) -> str:
             end.register(handle, selectors.EVENT_READ)
             if not end.select(PROGRAM_LIMIT_S):
                 signal.pidfd_send_signal(handle.fileno(), signal.SIGKILL)  # noqa: TID251 - an own child
-        status = os.waitpid(pid, 0)[1]  # without a limit: a command that comes late could end the next device
+        status = os.waitpid(pid, 0)[1]  # no timeout: a late command could take down the next device
         said.seek(0)
         return (" ".join(said.read().decode(errors="replace").split()) or "drbdsetup has failed") if status else ""
 
@@ -103,8 +103,8 @@ def _kill_users(number: int) -> None:
     for process in processes():
         if int(process.name) in {1, os.getpid()}:
             continue
-        with contextlib.suppress(OSError):  # the process has ended
-            handle = os.pidfd_open(int(process.name))  # first, so that no later process with this id gets the signal
+        with contextlib.suppress(OSError):  # the process has exited
+            handle = os.pidfd_open(int(process.name))  # first, to guard against PID reuse
             try:
                 if uses_device(process, number):
                     signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk

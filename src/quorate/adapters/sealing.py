@@ -1,8 +1,7 @@
-"""Encrypt secret properties and secret checkpoints (behaviours 02 §9.2, CK-07), which must not be stored in clear text.
+"""Encrypt secret properties and secret checkpoints with AES-256-GCM (behaviours 02 §9.2, CK-07).
 
-The method is AES-256-GCM. The purpose of a secret is part of its encryption, so that a secret of one object cannot be
-used for another object. The library `cryptography` is loaded when it is first needed, because it takes 10 MB and most
-resource hosts never need it.
+A secret's purpose is authenticated as associated data, so one object's secret cannot be used for another.
+`cryptography` is imported lazily, because it takes 10 MB and most resource hosts never need it.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ NONCE_BYTES: Final = 12
 KEY_BYTES: Final = 32
 SALT_BYTES: Final = 16
 MAX_KEYRING_BYTES: Final = 1 << 16
-"""About 800 keys, and a cluster has one or two. A longer text would keep the service busy."""
+"""Maximum keyring size: about 800 keys, while a cluster has one or two. A larger one would stall the daemon."""
 
 
 class Keyring:
@@ -37,7 +36,7 @@ class Keyring:
         self._read = read
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value for one place, `location`, with the newest key. Raises CannotOpen if there is no key."""
+        """Encrypt a value with the newest key, bound to `location`. Raises CannotOpen if there is no key."""
         name, key = self._keys()[-1]
         return Secret(set_by=set_by, key=name, sealed=seal(key, encode(value), location))
 
@@ -78,25 +77,24 @@ class Keyring:
 
 
 def read_keyring_file(path: Path) -> Keyring:
-    """Return the keyring whose keys are in a file."""
+    """Return a keyring backed by a file."""
     return Keyring(path.read_bytes)
 
 
 def read_keyring_text(text: str) -> Keyring:
-    """Return the keyring whose keys are in a text, which has the same form as a key file."""
+    """Return a keyring backed by a string in key file format."""
     return Keyring(text.encode)
 
 
 def new_key() -> bytes:
-    """Return a line for a keyring with a new random key."""
+    """Generate a random key, as a keyring line."""
     return f"{os.urandom(4).hex()} {os.urandom(KEY_BYTES).hex()}\n".encode()
 
 
 def pass_phrase_key(pass_phrase: str, form: PassPhraseForm) -> str:
-    """Return the line for a keyring with the key that is made from a pass phrase.
+    """Derive a key from a passphrase with scrypt, as a keyring line. Raises CannotOpen.
 
-    Raises CannotOpen. The calculation takes about half a second and 128 MB. An archive that demands a longer
-    calculation is refused.
+    This takes about half a second and 128 MB. Archives with other scrypt parameters are rejected.
     """
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
@@ -107,12 +105,12 @@ def pass_phrase_key(pass_phrase: str, form: PassPhraseForm) -> str:
 
 
 def new_key_parameters() -> PassPhraseForm:
-    """Return the parameters for making a new key from a pass phrase."""
+    """Return scrypt parameters with a fresh salt, for deriving a key from a passphrase."""
     return PassPhraseForm(salt=os.urandom(SALT_BYTES))
 
 
 def derive_key(secret: bytes) -> bytes:
-    """Return the key for checkpoints that is derived from a key for secrets."""
+    """Derive the checkpoint key from a secrets key, with HKDF."""
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
@@ -120,7 +118,7 @@ def derive_key(secret: bytes) -> bytes:
 
 
 def seal(key: bytes, data: bytes, purpose: str) -> bytes:
-    """Return the encrypted data."""
+    """Encrypt data with `purpose` as associated data. Return the nonce and the ciphertext."""
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     nonce = os.urandom(NONCE_BYTES)
@@ -128,7 +126,7 @@ def seal(key: bytes, data: bytes, purpose: str) -> bytes:
 
 
 def unseal(key: bytes, sealed: bytes, purpose: str) -> bytes:
-    """Return the decrypted data. Raises CannotOpen."""
+    """Decrypt the output of `seal`. Raises CannotOpen."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -139,5 +137,5 @@ def unseal(key: bytes, sealed: bytes, purpose: str) -> bytes:
 
 
 def keyed_digest(key: bytes, data: bytes) -> str:
-    """Return a checksum that reveals nothing about the data without the key."""
+    """Return an HMAC-SHA256 of the data, which reveals nothing about them without the key."""
     return hmac.new(key, b"digest" + data, "sha256").hexdigest()

@@ -1,6 +1,6 @@
-"""Ask systemd about units, and start and stop them, with the program `systemctl` (decision 0162).
+"""Query, start and stop systemd units with `systemctl` (decision 0162).
 
-Root reaches systemd through its own socket, so the functions of this module also work without the message bus.
+Root reaches systemd through its private socket, so this also works without D-Bus.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import tool_environment
 
 RUNNING: Final = Path("/run/systemd/system")
-"""This folder exists only if systemd is the first process of the machine (sd_booted(3))."""
+"""This directory exists only if the machine was booted with systemd (sd_booted(3))."""
 KILL_INTERVAL_S: Final = 0.02
 ANSWER_LIMIT_S: Final = 30.0
-"""The longest wait for an answer of systemd, in seconds. It does not answer while it reloads or replaces itself."""
+"""Timeout in seconds for a response from systemd, which is unresponsive while it reloads or re-executes."""
 RELOAD_LIMIT_S: Final = 180.0
 JOB_LIMIT_S: Final = 86_400.0
-"""The last limit for a start or stop. Usually the time limit of the unit or of the resource ends the wait."""
+"""Last-resort timeout for a start or stop job. The unit's or resource's timeout normally comes first."""
 RETRY_S: Final = 0.05
 
 _STOP_COMMANDS: Final = ("ExecStop", "ExecStopPost")
@@ -46,17 +46,17 @@ _NOT_REACHED: Final = re.compile(
     "Failed to (connect|get D-Bus)|Connection (reset|refused|timed out)|not connected|connection terminated"
     "|disconnected|Broken pipe|Transport endpoint|Remote peer"
 )
-"""What systemctl prints while systemd replaces itself, as it does after each upgrade of its package."""
+"""What systemctl prints while systemd re-executes, as it does after each package upgrade."""
 _RESERVED_NAME: Final = re.compile(r"[_.]|cgroup\.|(cpu|cpuacct|cpuset|io|blkio|memory|devices|pids)\.[^.]*$")
-"""The names of units whose control groups begin with an additional underscore."""
+"""Unit names that systemd escapes with a leading underscore in cgroup paths."""
 
 
 class SystemdFailed(Exception):
-    """Raised if systemd refuses a command or cannot carry it out. The text is what systemctl printed."""
+    """Raised if a systemctl command fails. The message is its error output."""
 
 
 class UnitStatus(LocalValue):
-    """The state of a unit, in the words of systemd."""
+    """The state of a unit, as systemd reports it."""
 
     load: str
     active: str
@@ -64,15 +64,15 @@ class UnitStatus(LocalValue):
     result: str
     main_pid: int
     control_group: str
-    """The control group in which systemd runs the unit, below the root of all control groups."""
+    """The unit's cgroup, relative to the cgroup root."""
     stop_has_failed: bool
-    """True if the unit has failed, and a stop command has failed or has not ended in time."""
+    """True if the unit has failed, and a stop command failed or timed out."""
     has_job: bool
     """True if systemd is going to start, stop or restart the unit."""
     text: str
-    """What the program of the unit last told systemd about its state."""
+    """The unit's `StatusText`, as last sent with sd_notify(3)."""
     has_watchdog: bool = False
-    """True if systemd kills the running unit when it gives no sign of life for a while (`WatchdogSec=`)."""
+    """True if the unit has a watchdog (`WatchdogSec=`)."""
 
     @property
     def exists(self) -> bool:
@@ -86,7 +86,7 @@ class UnitStatus(LocalValue):
 
 
 def is_running() -> bool:
-    """Return True if systemd runs this machine."""
+    """Return True if the machine was booted with systemd."""
     return RUNNING.is_dir()
 
 
@@ -109,7 +109,7 @@ async def unit_status(unit: str) -> UnitStatus:
 
 
 async def examine(unit: str) -> tuple[UnitStatus, UnitForm]:
-    """Return the state of a unit, and what belongs to it. Raises SystemdFailed."""
+    """Return a unit's state and its configuration, including related units. Raises SystemdFailed."""
     known = {unit: await show(unit, *_STATE, *unit_forms.PROPERTIES)}
     while missing := set().union(*map(unit_forms.related_units, known.values())) - known.keys():
         known |= {other: await show(other, *unit_forms.PROPERTIES) for other in missing}
@@ -134,7 +134,7 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
 
 
 def _slice_group(name: str) -> str:
-    """Return the control group of a slice. The name of a slice contains the names of all slices above it."""
+    """Return the cgroup path of a slice. Its name encodes all parent slices."""
     parts = name.removesuffix(".slice").split("-")
     if parts == ["", ""]:
         return ""
@@ -147,28 +147,28 @@ async def start_units(*units: str) -> None:
 
 
 async def stop_units(*units: str, limit_s: float = JOB_LIMIT_S) -> None:
-    """Stop units one after the other, and wait until systemd has finished their stop. Raises SystemdFailed.
+    """Stop units one by one, and wait for each. Raises SystemdFailed.
 
-    While the machine shuts down, systemd has already planned this stop for later. The mode `ignore-dependencies` stops
-    a unit now. If a unit needs more than `limit_s`, systemd goes on with its stop, but the next units are not stopped.
+    During a system shutdown the stop is already queued for later; the job mode `ignore-dependencies` runs it now. If a
+    unit takes longer than `limit_s`, its stop continues, but the remaining units are not stopped.
     """
     for unit in units:
         await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit, limit_s=limit_s)
 
 
 async def forget_failures(*units: str) -> None:
-    """Let systemd forget that the units have failed, so that no limit of starts delays the next start."""
-    with contextlib.suppress(SystemdFailed):  # systemd has already forgotten a unit
+    """Reset the units' failed state, so that the start rate limit does not delay the next start."""
+    with contextlib.suppress(SystemdFailed):  # systemd has already unloaded a unit
         await _systemctl("reset-failed", "--", *units)
 
 
 async def reload() -> None:
-    """Let systemd read the settings of all units again. Raises SystemdFailed. This can take seconds."""
+    """Run `systemctl daemon-reload`, which can take seconds. Raises SystemdFailed."""
     await _systemctl("daemon-reload", limit_s=RELOAD_LIMIT_S)
 
 
 async def _systemctl(*words: str, limit_s: float = ANSWER_LIMIT_S) -> str:
-    """Return what systemctl prints. Repeat the command while systemd cannot be reached, up to `ANSWER_LIMIT_S`."""
+    """Run systemctl and return its output. Retry up to `ANSWER_LIMIT_S` while systemd is unreachable."""
     for _ in range(round(ANSWER_LIMIT_S / RETRY_S)):
         try:
             return await _run(words, limit_s)
@@ -187,7 +187,7 @@ async def _run(words: tuple[str, ...], limit_s: float) -> str:
         ).run()
     except OSError as problem:
         raise SystemdFailed(f"systemctl cannot be started: {problem}") from problem
-    if ended.status is None:  # systemd goes on with its job
+    if ended.status is None:  # the job continues in systemd
         raise SystemdFailed(f"systemctl {words[0]} {ended.words}")
     if ended.status:
         raise SystemdFailed(" ".join(ended.errors.decode(errors="replace").split()) or f"exit status {ended.status}")
@@ -195,9 +195,9 @@ async def _run(words: tuple[str, ...], limit_s: float) -> str:
 
 
 async def kill_unit(control_group: str) -> None:
-    """Kill all processes of a unit, until systemd has removed its control group. Raises OSError.
+    """Kill a unit's processes until systemd has removed its cgroup. Raises OSError.
 
-    One kill is not enough, because systemd can start more commands of the unit after it (ExecStopPost=).
+    One kill is not enough, because systemd can run more commands afterwards (ExecStopPost=).
     """
     while kill_processes_in(control_group_folder(control_group)):  # noqa: ASYNC110 - each check kills again
         await asyncio.sleep(KILL_INTERVAL_S)

@@ -1,1 +1,1 @@
-"""Open files safely in folders that other users may change, and read and write on disks that may hang."""
+"""Open files safely in directories that other users may change, and read and write on disks that may hang."""

@@ -31,21 +31,21 @@ WRAPPERS: Final = {
     "timeout": r"-s|--signal",
     **dict.fromkeys(("choom", "chrt", "flock", "nice", "nohup", "prlimit", "setsid", "taskset"), ""),
 }
-"""The programs that run their arguments as a command, each with its options whose values need not be numbers."""
+"""Programs that run their arguments as a command, each with a regex of its options that take a non-numeric value."""
 FIRST_LINE_BYTES: Final = 256
-"""The kernel reads no more of the first line of a script."""
+"""Maximum length of a shebang line that the kernel reads."""
 MAX_DEPTH: Final = 12
-"""Ends the search in a script that is its own interpreter."""
+"""Recursion limit, for a script that is its own interpreter."""
 _NO_PROGRAM: Final = re.compile(r"-.*|\w+=.*|[0-9][\w.,-]*|exec|", re.DOTALL)
-"""What stands between a wrapper and its program: options, variables and numbers."""
+"""Arguments between a wrapper and its program: options, variable assignments and numbers."""
 _SIMPLE_COMMAND: Final = re.compile(r"""(?:[^;&|'"\\]|(?<=>)[&|]|&(?=>)|\\.|'[^']*'?|"(?:[^"\\]|\\.)*"?)+""")
 _SUBSTITUTION: Final = re.compile(r"\$\([^()]*\)|`[^`]*`")
 _EXPANDED: Final = re.compile(r"[$`]|^[~(<>{]")
-"""Finds the words whose meaning only a shell knows."""
+"""Matches words that need shell expansion."""
 
 
 def first_line(program: Path) -> list[str]:
-    """Return the interpreter of a script and its arguments. Return nothing for other files."""
+    """Return the interpreter and arguments in a script's shebang line, or [] for other files."""
     with contextlib.suppress(OSError):
         line = os.fsdecode(read_start(str(program), FIRST_LINE_BYTES).partition(b"\n")[0])
         if line.startswith("#!"):
@@ -55,7 +55,7 @@ def first_line(program: Path) -> list[str]:
 
 @dataclass(frozen=True, slots=True)
 class CodeSearch:
-    """Follows a command that runs in the directory `folder`, with `search_path` as its PATH."""
+    """Finds the files that a command executes, given its working directory `folder` and its PATH."""
 
     folder: Path
     search_path: str
@@ -130,7 +130,7 @@ class CodeSearch:
         search, line = self, text.strip().partition("\n")[0]
         for _ in range(MAX_DEPTH):
             line = _SUBSTITUTION.sub("$RESULT", line)
-        with contextlib.suppress(ValueError):  # a quotation goes on in the next line
+        with contextlib.suppress(ValueError):  # a quoted string continues on the next line
             for command in _SIMPLE_COMMAND.findall(line):
                 match shlex.split(command):
                     case ["cd", folder]:

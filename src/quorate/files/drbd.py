@@ -1,6 +1,6 @@
-"""Read the state of a DRBD 8.4 device, and name the files through which its handler and Quorate talk (decision 0267).
+"""Read the state of a DRBD 8.4 device, and name the marker files shared with its handler (decision 0267).
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ MAJOR: Final = 147
 SETUP: Final = "/sbin/drbdsetup"
 STATES: Final = Path("/proc/drbd")
 MARKS: Final = Path("/run/quorate/drbd")
-"""The folder with one folder for each device of a resource. `resources/replicated_disk/handler` reads them."""
+"""Directory with a subdirectory of marker files per device. `resources/replicated_disk/handler` reads them."""
 ALONE: Final = "alone"
-"""While this mark exists, the primary goes on if it loses its peer. Otherwise its writes wait."""
+"""Marker that lets the primary continue if it loses its peer. Without it, writes are suspended."""
 ENDED: Final = "ended"
-"""This mark says that Quorate itself has taken the disk from the device, so that the disk has not failed."""
+"""Marker that Quorate itself detached the disk, which therefore has not failed."""
 ADDRESSES: Final = "addresses"
-"""This file has the two addresses by which drbdsetup knows the last connection."""
+"""File with the two addresses that identify the last connection to drbdsetup."""
 
 _WITHOUT_PEER: Final = frozenset(
     {
@@ -31,23 +31,23 @@ _WITHOUT_PEER: Final = frozenset(
     }
 )
 FAILED: Final = "failed"
-"""The mark of a disk that has failed."""
+"""Marker of a failed disk."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Status:
-    """The state of a device that is up, in the words of drbdsetup(8)."""
+    """The state of a device that is up, in the terms of drbdsetup(8)."""
 
     connection: str
     is_primary: bool
     disk: str
     peer_disk: str
     is_frozen: bool = False
-    """True if writes wait, because the primary has lost its peer."""
+    """True if I/O is suspended because the primary has lost its peer."""
     local_requests: int = 0
-    """How many reads and writes are under way at the disk of this node."""
+    """Number of requests in flight on the local disk."""
     differing_bytes: int = 0
-    """How much the two disks are known to differ."""
+    """Bytes that are known to be out of sync."""
 
     @property
     def is_connected(self) -> bool:
@@ -56,12 +56,12 @@ class Status:
 
     @property
     def is_silent(self) -> bool:
-        """Return True if the device neither has a peer nor waits for one."""
+        """Return True if the device is StandAlone: not connected, and not waiting for its peer."""
         return self.connection == "StandAlone"
 
     @property
     def has_disk(self) -> bool:
-        """Return False if the disk of this node has failed, or was taken from the device."""
+        """Return False if the local disk has failed or was detached."""
         return self.disk not in {"Failed", "Diskless"}
 
     @property
@@ -71,7 +71,7 @@ class Status:
 
 
 def status_in(text: str, minor: int) -> Status | None:
-    """Return the state of a device from the text of /proc/drbd. Return None if the device is down."""
+    """Parse a device's state from the text of /proc/drbd. Return None if the device is down."""
     found = re.search(
         rf"^ *{minor}: cs:(\w+) ro:(\w+)/\w+ ds:(\w+)/(\w+) . ([rs]).*\n.* lo:(-?\d+) .* oos:(\d+)", text, re.MULTILINE
     )
@@ -97,7 +97,7 @@ def read_status(minor: int) -> Status | None:
 
 
 def is_ended(minor: int) -> bool:
-    """Return True if a device can neither write nor make a write wait, because it is down or has no disk or peer."""
+    """Return True if a device can neither write nor block a write: down, or diskless and StandAlone."""
     status = read_status(minor)
     if status is None:
         return True
@@ -105,20 +105,20 @@ def is_ended(minor: int) -> bool:
 
 
 def is_given_up(minor: int, status: Status) -> bool:
-    """Return True if DRBD keeps a disk only because requests hang there, and the disk is noted as failed.
+    """Return True if the disk is marked as failed, and stays attached only because requests hang on it.
 
-    Those requests can change only this disk, and its data are never used again.
+    Those requests can change only this disk, whose data are never used again.
     """
     return status.disk == "Failed" and (marks_of(minor) / FAILED).exists()
 
 
 def is_ended_device(number: int) -> bool:
-    """Return True if the block device with this number is one of DRBD that `is_ended`."""
+    """Return True if this device number belongs to a DRBD device that `is_ended`."""
     return os.major(number) == MAJOR and is_ended(os.minor(number))
 
 
 def marks_of(minor: int) -> Path:
-    """Return the folder with the marks of a device. The kernel calls the device by the name of this folder."""
+    """Return a device's marker directory. Its name is the one that the kernel uses for the device."""
     return MARKS / f"minor-{minor}"
 
 
@@ -128,8 +128,8 @@ def resource_name(minor: int) -> str:
 
 
 def disconnect_words(minor: int) -> tuple[str, ...]:
-    """Return the arguments of drbdsetup that close the connection of a device. Raises OSError.
+    """Return the drbdsetup arguments that disconnect a device. Raises OSError.
 
-    Without `--force`, both sides would agree that the standby is outdated, and the primary would go on alone.
+    Without `--force`, both sides would agree that the standby is outdated, and the primary would continue alone.
     """
     return ("disconnect", *(marks_of(minor) / ADDRESSES).read_text().split(), "--force")

@@ -1,9 +1,7 @@
-"""Limit the size of a log file while other processes write to it.
+"""Rotate a log file that other processes keep open, like logrotate's `copytruncate`.
 
-The other processes keep the log file open, so after a rename they would go on writing to the renamed file. Therefore
-the text of the log is copied to `<name>.log.1`, and then the log file is emptied. The other processes then write at the
-new end of the file. Lines that are written between the copy and the emptying are lost. The sentinel loads this module,
-so this module uses only Python's standard library.
+After a rename, they would keep writing to the old file. So the log is copied to `<name>.log.1` and then truncated.
+Lines written in between are lost. Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -13,21 +11,18 @@ from pathlib import Path
 from typing import Final
 
 MAX_LOG_BYTES: Final = 16 << 20
-"""The size in bytes above which a log file is emptied.
-
-If a log has become much larger before the check, only its last part is kept, which has twice this size.
-"""
+"""Size above which a log is rotated. Of a much larger log, only a tail of twice this size is kept."""
 
 _PIECE_BYTES: Final = 1 << 20
 
 
 def former_log(path: Path) -> Path:
-    """Return the path of the file to which the text of a log is copied before the log is emptied."""
+    """Return the path of a log's rotated copy."""
     return path.with_suffix(".log.1")
 
 
 def limit_log_size(path: Path, most_bytes: int = MAX_LOG_BYTES) -> None:
-    """Empty a log file that is longer than `most_bytes`, after copying its text to `former_log`. Raises OSError."""
+    """Copy a log to `former_log` and truncate it, if it exceeds `most_bytes`. Raises OSError."""
     with path.open("r+b") as log:
         size = os.fstat(log.fileno()).st_size
         if size <= most_bytes:

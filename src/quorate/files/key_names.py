@@ -1,7 +1,6 @@
-"""The names of the files with the keys and certificates of a node.
+"""File names of a node's keys and certificates.
 
-The names have a module of their own, because a program that only checks the files does not need the library that makes
-certificates. That library takes 0.15 s to load.
+They are separate so that code that only checks the files need not import `cryptography`, which takes 0.15 s.
 """
 
 from __future__ import annotations

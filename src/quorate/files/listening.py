@@ -1,6 +1,6 @@
-"""Find out which program listens on a TCP port of this machine.
+"""Find the process that listens on a local TCP port.
 
-Every user can see that a port is in use. Only a user who may look at the process that uses the port can see its name.
+Any user can see that a port is in use, but seeing the process name requires access to that process.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def _address(host: str) -> Address:
 
 
 def listening_program(address: str, port: int) -> str:
-    """Return the process that keeps others from listening at an address. Return an empty text if there is none."""
+    """Describe the process whose listening socket conflicts with an address, or return ""."""
     wanted = ipaddress.ip_address(address)
     for name, found in sorted(listeners(port).items(), key=lambda entry: entry[1].version != wanted.version):
         if found.is_unspecified or wanted.is_unspecified or found == wanted:
@@ -52,10 +52,10 @@ def listening_program(address: str, port: int) -> str:
 
 
 def _owner(socket: str) -> str:
-    """Return name, number and unit of the process that has a socket, or an empty text if it cannot be seen."""
+    """Return the name, PID and unit of a socket's owner, or "" if it is not visible."""
     for pid in process_ids():
         if socket in open_files(pid):
-            with contextlib.suppress(OSError):  # the process ended a moment ago
+            with contextlib.suppress(OSError):  # the process has just exited
                 name = Path(f"/proc/{pid}/comm").read_bytes().decode(errors="replace").strip()
                 group = control_group_of(pid)
                 is_unit = group.startswith("/system.slice/") and group.endswith(".service")
@@ -65,12 +65,12 @@ def _owner(socket: str) -> str:
 
 
 def process_ids() -> list[int]:
-    """Return the ids of all processes of this machine."""
+    """Return the PIDs of all processes."""
     return [int(name) for name in os.listdir("/proc") if name.isdigit()]  # noqa: PTH208 - Path is slow
 
 
 def open_files(pid: int) -> Iterator[str]:
-    """Yield the open files of a process. Yield none if the process has ended, or belongs to another user."""
+    """Yield the open files of a process, or nothing if it has exited or belongs to another user."""
     with contextlib.suppress(OSError):
         for entry in Path(f"/proc/{pid}/fd").iterdir():
             with contextlib.suppress(OSError):  # the file was closed a moment ago

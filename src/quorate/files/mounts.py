@@ -1,8 +1,7 @@
-"""Find out in /proc/self/mountinfo which file systems are mounted.
+"""Parse /proc/self/mountinfo.
 
-An ordinary user can mount a file system (FUSE) on a folder with any name. In such a name, the kernel replaces only
-blanks, tabs, line feeds and backslashes. Therefore this module ends lines and fields at no other character, and accepts
-names that are not UTF-8.
+An unprivileged user can mount a FUSE file system on a directory with any name, in which the kernel escapes only spaces,
+tabs, newlines and backslashes. So lines and fields are split at no other character, and names need not be UTF-8.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from typing import Final
 
 MOUNTS: Final = Path("/proc/self/mountinfo")
 TAGS: Final = ("UUID=", "LABEL=")
-"""The beginnings of the names by which a file system can be found on any disk."""
+"""Prefixes of sources that identify a file system independently of its device."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,23 +26,20 @@ class Mount:
     type: str
     source: str
     shared: bool = False
-    """True if mounts below this one also appear in copies of this mount namespace."""
+    """True if the mount has shared propagation."""
     number: int = 0
-    """The kernel's number of this mount. After an unmount, a new mount can get the same number."""
+    """The mount ID. The kernel can reuse it after an unmount."""
     device: int = 0
     """The number of the block device, as in `os.stat_result.st_rdev`. btrfs and network file systems have others."""
     options: frozenset[str] = frozenset()
     parent: int = 0
-    """The number of the mount that contains the mount point."""
+    """The ID of the parent mount."""
     peer_group: str = ""
-    """Names the shared mounts that pass their mounts and unmounts on to one another. Empty if it is not `shared`."""
+    """The mount's propagation peer group. Empty if it is not `shared`."""
 
 
 def mount_of(path: Path, mountinfo: Path = MOUNTS) -> Mount:
-    """Return the mounted file system that contains `path`.
-
-    Raises OSError. If several file systems are mounted on the same folder, return the one that was mounted last.
-    """
+    """Return the mount that contains `path`, the topmost one if mounts are stacked. Raises OSError."""
     wanted = path.resolve()
     found: Mount | None = None
     for mount in all_mounts(mountinfo):
@@ -68,19 +64,19 @@ def mounts_of_device(path: str, number: int, mountinfo: Path = MOUNTS) -> list[M
 
 
 def is_network_source(device: str) -> bool:
-    """Return True for the source of a network file system, such as server:/folder or //server/share."""
+    """Return True for the source of a network file system, such as server:/directory or //server/share."""
     return not device.startswith(("/", *TAGS)) or device.startswith("//")
 
 
 def mounts_of_source(source: str, mountinfo: Path = MOUNTS) -> list[Mount]:
-    """Return all mounts of the network file system with this source, such as server:/folder. Raises OSError."""
+    """Return all mounts of the network file system with this source. Raises OSError."""
     return [mount for mount in all_mounts(mountinfo) if mount.source.rstrip("/") == source.rstrip("/")]
 
 
 def is_in_fstab(point: str, fstab: Path = Path("/etc/fstab")) -> bool:
-    """Return True if fstab(5) has a line for this mount point.
+    """Return True if fstab(5) has an entry for this mount point.
 
-    Even with `noauto`, systemd mounts such a file system as soon as a unit needs the folder.
+    Even with `noauto`, systemd mounts it as soon as a unit needs the directory.
     """
     try:
         lines = [line.split() for line in fstab.read_text(errors="replace").splitlines()]
@@ -97,7 +93,7 @@ def is_mounted_anywhere(source: str, processes: Path = Path("/proc")) -> bool:
     read = set[tuple[int, str, str]]()
     for process in processes.iterdir():
         if process.name.isdigit() and (view := _view_of(process)) not in read:
-            with contextlib.suppress(OSError):  # the process has ended meanwhile
+            with contextlib.suppress(OSError):  # the process has exited meanwhile
                 if mounts_of_source(source, process / "mountinfo"):
                     return True
                 if view is not None:
@@ -106,12 +102,12 @@ def is_mounted_anywhere(source: str, processes: Path = Path("/proc")) -> bool:
 
 
 def _view_of(process: Path) -> tuple[int, str, str] | None:
-    """Return a value that is equal only for processes that see the same mounts. Return None if the kernel refuses.
+    """Return a key that is equal only for processes that see the same mounts, or None if access is denied.
 
-    The name of the root folder is not enough: threads of the kernel also have the root "/", but on another mount.
+    The root's path is not enough: kernel threads also have the root "/", but on another mount.
     """
     try:
-        root = os.open(process / "root", os.O_PATH | os.O_CLOEXEC)  # O_PATH does not ask a file server
+        root = os.open(process / "root", os.O_PATH | os.O_CLOEXEC)  # O_PATH does not contact a file server
         try:
             lines = Path(f"/proc/self/fdinfo/{root}").read_text().splitlines()
         finally:
@@ -123,10 +119,10 @@ def _view_of(process: Path) -> tuple[int, str, str] | None:
 
 
 def mounts_are_shared(mountinfo: Path = MOUNTS) -> bool:
-    """Return True if an unmount on this machine also affects copies of this process's mount namespace.
+    """Return True if the root mount is shared, so that unmounts propagate to derived mount namespaces.
 
-    Only if the result is True may another process get a mount namespace of its own. With private mounts, this namespace
-    would keep a file system mounted after this node has unmounted it for another node.
+    Only then may a child get its own mount namespace. With private mounts, that would keep a file system mounted after
+    this node has released it to another node.
     """
     return next((mount.shared for mount in all_mounts(mountinfo) if mount.point == Path("/")), False)
 
@@ -152,7 +148,7 @@ def all_mounts(mountinfo: Path = MOUNTS) -> Iterator[Mount]:
 
 
 def _unescaped(word: str) -> str:
-    """Return a word of mountinfo with its blanks, which the kernel writes as three octal digits."""
+    """Decode the octal escapes in a mountinfo field."""
     for code, character in (("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")):
         word = word.replace(code, character)
     return word

@@ -1,12 +1,10 @@
-"""Find out if another user than root can change a file, or can decide where its path leads.
+"""Check whether a non-root user can change a file, or redirect its path.
 
-Root gives some paths to programs, which follow every link. That is safe only if root alone can change every folder on
-the way. Then the answer also stays true after the check, because only root can make it false.
+Root passes some paths to programs that follow symlinks. That is safe only if root alone can change every directory in
+the path. Such a check has no race, because only root can invalidate it.
 
-Each function returns the problem as words for people, or an empty text. A path that does not exist has no problem if
-only root can create it. A process that does not run as root has no rights to lose, so it finds no problems.
-
-The process helper loads this module, so this module uses only Python's standard library.
+Each function returns a human-readable problem, or "". A missing path is safe if only root can create it. A non-root
+process has no privileges to lose, so it finds no problems. Standard library only: the process helper loads this module.
 """
 
 from __future__ import annotations
@@ -27,7 +25,7 @@ _BETWEEN_PATHS: Final = re.compile(r"""[\s=:,;&|<>()"'`]+""")
 
 
 def link_problem(path: str) -> str:
-    """Return why `files.paths` refuses to open a path."""
+    """Return why `files.paths` refuses to open a path, or ""."""
     try:
         with locate_file(path):
             return ""
@@ -36,29 +34,30 @@ def link_problem(path: str) -> str:
 
 
 def replace_problem(path: str) -> str:
-    """Return who else can put another file or folder at a path. The file or folder itself may belong to anybody."""
+    """Describe who besides root can replace the entry at a path, or return "". Its own owner is irrelevant."""
     return _problem(path, with_content=False)
 
 
 def change_problem(path: str) -> str:
-    """Return who else can change or replace a file."""
+    """Describe who besides root can change or replace a file, or return ""."""
     return _problem(path, with_content=True)
 
 
 def command_problem(arguments: Sequence[str], working_folder: str = "/", search_path: str = "") -> str:
-    """Return who else can change the code that a command runs. The first argument is the path of the program.
+    """Describe who besides root can change the code that a command runs, or return "".
 
-    `files.command_code` says what counts as code. `search_path` is the command's PATH, if it is not that of the system.
+    The first argument is the program's path. `files.command_code` defines what counts as code. `search_path` is the
+    command's PATH, if it differs from the system's.
     """
     code = CodeSearch(Path(working_folder), search_path or _USUAL_PATH).of_command(arguments)
     return next(filter(None, (change_problem(str(path)) for path in code)), "")
 
 
 def named_file_problem(arguments: Sequence[str], environment: Iterable[str], working_folder: str = "/") -> str:
-    """Return who else can change an existing file or folder that a command names. This is only a reason to warn.
+    """Describe who besides root can change an existing path that a command mentions, or return "".
 
-    Programs have their own syntax for the files that they load, so every word counts: in the arguments, in the first
-    line of the program, and in the values of `environment` (each NAME=value). The program may only write to the file.
+    Programs have their own syntax for files to load, so every word counts: in the arguments, the shebang line, and the
+    values of `environment` (NAME=value). This warrants only a warning, because the program may just write to the file.
     """
     folder = Path(working_folder)
     texts = (*arguments[1:], *first_line(folder / arguments[0]), *(one.partition("=")[2] for one in environment))

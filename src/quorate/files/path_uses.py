@@ -1,6 +1,6 @@
-"""Check the paths in properties against the use that their definitions declare (decision 0222).
+"""Validate the paths in properties against their declared use (decision 0222).
 
-All functions look at the files of this node, and can wait for a disk.
+All functions inspect this node's files, and can block on a disk.
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES_ON})
-"""The uses that the resource host checks before it calls a type. The others are checked by the code that opens the path
-or starts the program."""
+"""Uses that the resource host checks before it calls a type. The code that opens or executes a path checks the
+others."""
 REFUSED: Final = CHECKED_BEFORE_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
-"""The uses for which a failed check means that the path is not used, or that root may run the code of a user."""
+"""Uses for which a failed check means that the path is rejected, or that root could run a user's code."""
 CHANGE_LIMIT_S: Final = 2.0
-"""Seconds for which a change of the configuration waits for a disk."""
+"""Seconds that a configuration change waits for a disk."""
 REMEDY: Final = "let only root change it, or use another path"
 
 
 def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]) -> Iterator[NodeCheck]:
-    """Return a check for each property with paths that root uses. `values` has the defaults, too."""
+    """Yield a check for each property with paths that root uses. `values` must include the defaults."""
     for definition in definitions:
         paths = _paths(definition, values)
         if paths and (problems := _problems(definition, paths, values)) is not None:
@@ -50,7 +50,7 @@ async def path_refusal(
     uses: frozenset[PathUse],
     disk: DiskWork,
 ) -> str:
-    """Return why root must not use a path that has one of these uses, or an empty text."""
+    """Return why root must not use a path that has one of these uses, or ""."""
     chosen = [one for one in definitions if one.path_use in uses and values.get(one.name)]
     if not chosen:
         return ""
@@ -64,7 +64,7 @@ async def path_refusal(
 def _problems(
     definition: PropertyDefinition, paths: list[str], values: Mapping[str, PropertyValue]
 ) -> Iterable[str] | None:
-    """Return the problem of each path with its remedy, or an empty text for it. Return None if root uses none."""
+    """Return each path's problem and remedy, or "" for a safe one. Return None if root uses none."""
     match definition.path_use:
         case None | PathUse.NOT_ON_NODE:
             return None
@@ -84,7 +84,7 @@ def _problems(
 
 
 def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) -> str:
-    """Return why root will not start a command. Otherwise, return why it may run the code of another user."""
+    """Return why root will not start a command, or else why it could run another user's code."""
     folder, environment = str(values.get("working_folder") or "/"), values.get("environment")
     variables = list(map(str, environment)) if isinstance(environment, list) else []
     search_path = next((one.removeprefix("PATH=") for one in variables if one.startswith("PATH=")), "")
@@ -96,7 +96,7 @@ def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) ->
 
 
 def _paths(definition: PropertyDefinition, values: Mapping[str, PropertyValue]) -> list[str]:
-    """Return the paths of this node in the value of a property. A command stays whole."""
+    """Return the local paths in a property's value. A command line is returned unsplit."""
     value = values.get(definition.name) or []
     texts = [str(one) for one in value] if isinstance(value, list) else [str(value)]
     if definition.form is PropertyForm.COMMAND_LINE:

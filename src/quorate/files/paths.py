@@ -1,16 +1,14 @@
-"""Open the right file, even if an ordinary user has put a link into its path to mislead root.
+"""Open files safely as root, despite symlink attacks by unprivileged users.
 
-Quorate runs as root and opens paths from properties of resources. A part of such a path may be in a folder that
-ordinary users can change. If such a user put a link there, root would read or write another file. Therefore this module
-follows a path folder by folder, and opens each folder from the folder before it. A link is followed only if root owns
-the link and only root can change the folders on the way. `/var/run` is such a link on every machine. The user of this
-process has the same rights as root here. So has the owner of Quorate's own code, who decides anyway what root runs.
+Paths come from resource properties, and may lead through directories that other users can change. So they are resolved
+one component at a time, each relative to its parent's descriptor. A symlink is followed only if root owns it and only
+root can change the directories leading to it, as with `/var/run`. This process's user is trusted like root. So is the
+owner of Quorate's code, who controls what root runs anyway.
 
     OSError
-    └── UnsafePath      another user decides where the path leads, or the path does not lead to a regular file
+    └── UnsafePath      another user controls where the path leads, or it is not a regular file
 
-This module uses only a small part of Python's standard library, because the first process of every program loads this
-module.
+Imports are minimal, because this module is loaded on the way to starting every program.
 """
 
 from __future__ import annotations
@@ -25,7 +23,7 @@ from pathlib import Path
 from typing import Final
 
 MAX_LINKS: Final = 40
-"""The most links that are followed on one path. The kernel has the same limit."""
+"""Maximum number of symlinks followed in one path, as in the kernel."""
 _FOLDER: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _OWN_CODE: Final = os.stat(__file__)  # noqa: PTH116 - see above
 _KINDS: Final = {
@@ -39,12 +37,12 @@ _KINDS: Final = {
 
 
 class UnsafePath(OSError):
-    """The path is refused: another user decides where it leads, or it does not lead to a regular file."""
+    """Raised if another user controls where a path leads, or it is not a regular file."""
 
 
 @dataclass(frozen=True, slots=True)
 class FileLocation:
-    """Where a path leads: to the file `name` in the open folder with the descriptor `folder`."""
+    """A resolved path: the entry `name` in the directory with the descriptor `folder`."""
 
     folder: int
     name: str
@@ -53,7 +51,7 @@ class FileLocation:
 
     @property
     def path(self) -> str:
-        """Return the path without links, as the kernel shows it now. Raises OSError."""
+        """Return the current canonical path, as the kernel shows it. Raises OSError."""
         return f"{os.readlink(f'/proc/self/fd/{self.folder}').rstrip('/')}/{self.name}"  # noqa: PTH115 - see above
 
 
@@ -61,11 +59,10 @@ class FileLocation:
 def locate_file(
     path: str, *, follow: bool = True, make_folders: bool = False, only_guarded: bool = False
 ) -> Iterator[FileLocation]:
-    """Find the folder and the file to which an absolute path leads.
+    """Resolve an absolute path to an open directory and a name, valid within the `with` block.
 
-    The folder stays open during the `with` block. If `follow` is True, a safe link at the end of the path is followed.
-    If `follow` is False, the result is the location of the link itself. With `only_guarded`, refuse a path in which
-    others can replace any part. Raises OSError and UnsafePath.
+    With `follow`, a safe symlink in the last component is followed; otherwise the result is the symlink itself. With
+    `only_guarded`, reject a path in which others can replace any component. Raises OSError and UnsafePath.
     """
     walk = _Walk(path, only_guarded=only_guarded)
     try:
@@ -75,7 +72,7 @@ def locate_file(
 
 
 def open_regular(folder: int, name: str, flags: int, mode: int = 0o600) -> int:
-    """Open a regular file in a folder. Never follow a link, and never wait. Raises OSError, UnsafePath."""
+    """Open a regular file in a directory, without following symlinks or blocking. Raises OSError, UnsafePath."""
     with contextlib.suppress(FileNotFoundError):  # checked before opening, because opening a device may have effects
         _require_regular(os.stat(name, dir_fd=folder, follow_symlinks=False), name)
     descriptor = os.open(name, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, mode, dir_fd=folder)
@@ -88,10 +85,10 @@ def open_regular(folder: int, name: str, flags: int, mode: int = 0o600) -> int:
 
 
 def write_file(folder: int, name: str, data: bytes, mode: int = 0o600, *, lasting: bool = True) -> None:
-    """Write `data` to the file `name` in an open folder. If that fails, the file stays as it was.
+    """Atomically write `data` to the file `name` in an open directory. Raises OSError and UnsafePath.
 
-    If `name` is a link, the link is replaced by a file, and not followed. A file that is not `lasting` can be lost when
-    the machine loses power, but is written faster. Raises OSError and UnsafePath.
+    A symlink is replaced, not followed. Without `lasting`, fsync is skipped: faster, but a power loss can lose the
+    file.
     """
     with contextlib.suppress(FileNotFoundError):
         status = os.stat(name, dir_fd=folder, follow_symlinks=False)
@@ -117,7 +114,7 @@ def write_file(folder: int, name: str, data: bytes, mode: int = 0o600, *, lastin
 
 
 def flush_folder(path: str | os.PathLike[str] = ".", *, folder: int | None = None) -> None:
-    """Write the names in a folder to the disk. A relative path begins at the open folder `folder`. Raises OSError."""
+    """Fsync a directory. A relative path is resolved from the descriptor `folder`. Raises OSError."""
     descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC, dir_fd=folder)
     try:
         os.fsync(descriptor)
@@ -126,7 +123,7 @@ def flush_folder(path: str | os.PathLike[str] = ".", *, folder: int | None = Non
 
 
 def flush_shared_folder(path: Path) -> None:
-    """Write the names in a folder to the storage, if its file system can do this. Some network file systems cannot."""
+    """Fsync a directory and ignore a failure, because some network file systems do not support it."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         with contextlib.suppress(OSError):
@@ -136,7 +133,7 @@ def flush_shared_folder(path: Path) -> None:
 
 
 def make_folder(path: Path, mode: int = 0o755) -> None:
-    """Make a missing folder and the folders above it, so that they survive a power loss. Raises OSError."""
+    """Durably create a directory and its missing parents. Raises OSError."""
     if not path.is_dir():
         make_folder(path.parent)
         path.mkdir(mode, exist_ok=True)
@@ -161,7 +158,7 @@ def read_end(path: str, limit_bytes: int) -> bytes:
 
 
 def other_writers(folder: int, name: str = ".") -> str:
-    """Return who beside root can write to an open folder, or to a file in it. Return "" for nobody. Raises OSError."""
+    """Describe who besides root can write to an open directory or an entry in it, or return "". Raises OSError."""
     status = os.stat(name, dir_fd=folder, follow_symlinks=False)
     if not _is_trusted(status.st_uid):
         return f"user {_name(status.st_uid)}"
@@ -169,7 +166,7 @@ def other_writers(folder: int, name: str = ".") -> str:
         return "every user"
     if not status.st_mode & stat.S_IWGRP:
         return ""
-    with contextlib.suppress(OSError):  # the mode shows the rights of single users as rights of the group
+    with contextlib.suppress(OSError):  # with an ACL, the group bits are its mask
         os.getxattr(f"/proc/self/fd/{folder}/{name}", "system.posix_acl_access")
         return "the users in an access list"
     is_own = status.st_gid == _OWN_CODE.st_gid and _OWN_CODE.st_mode & stat.S_IWGRP
@@ -183,7 +180,7 @@ def _require_regular(status: os.stat_result, name: str) -> None:
 
 
 class _Walk:
-    """Follows one path from the root folder to its end."""
+    """Resolves one path, starting from the root directory."""
 
     def __init__(self, path: str, *, only_guarded: bool) -> None:
         if not path.startswith("/"):
@@ -191,7 +188,7 @@ class _Walk:
         self._path = path
         self._only_guarded = only_guarded
         self._remaining = _parts(path)
-        """The parts of the path that were not followed yet, in reverse order."""
+        """The unresolved components, in reverse order."""
         self._guarded = True
         self._links = 0
         self.folder = os.open("/", _FOLDER)
@@ -247,13 +244,13 @@ class _Walk:
             self.folder = os.open("/", _FOLDER)
 
     def _is_guarded(self, entry: os.stat_result | None) -> bool:
-        """Return True if only root can replace a file, folder or link in the present folder."""
+        """Return True if only root can replace an entry of the current directory."""
         folder = os.fstat(self.folder)
         if not _is_trusted(folder.st_uid):
             return False
         if not other_writers(self.folder):
             return True
-        # In a folder like /tmp, all users can create files, but only the owner of a file can replace it.
+        # In a sticky directory like /tmp, anybody can create files, but only a file's owner can replace it.
         return bool(folder.st_mode & stat.S_ISVTX) and entry is not None and _is_trusted(entry.st_uid)
 
 

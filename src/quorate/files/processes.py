@@ -1,6 +1,6 @@
-"""Read what the kernel knows about processes that Quorate may not have started (decision 0298).
+"""Inspect processes that Quorate may not have started (decision 0298).
 
-A process chooses its name and its arguments. It cannot choose its real user, its parent or its cgroup.
+A process can forge its name and arguments, but not its real UID, parent or cgroup.
 """
 
 from __future__ import annotations
@@ -22,24 +22,24 @@ _KERNEL_THREAD: Final = 0x200000
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """One process. `start_ticks` tells it from a later one with the same id. Its methods raise OSError."""
+    """One process. `start_ticks` guards against PID reuse. Its methods raise OSError."""
 
     pid: int
     start_ticks: int
     parent: int
     user: int
-    """The real user, which a setuid program does not change."""
+    """The real UID, which a setuid program does not change."""
     name: str
     is_kernel_thread: bool
     is_dying: bool
-    """True if the process never runs its program again. It may still wait for a disk."""
+    """True if the process is exiting or has SIGKILL pending. It may still be blocked on a disk."""
 
     def executable(self) -> str:
         """Return the file name of the executable, also if a package has replaced the file."""
         return Path(f"/proc/{self.pid}/exe").readlink().name.removesuffix(" (deleted)")
 
     def directory(self) -> os.stat_result:
-        """Return the working directory, under whatever path the process sees it."""
+        """Stat the working directory, regardless of the path under which the process sees it."""
         return Path(f"/proc/{self.pid}/cwd").stat()
 
     def arguments(self) -> list[str]:
@@ -70,7 +70,7 @@ def read_process(pid: int) -> Process | None:
 
 
 def processes_of(users: Collection[int]) -> Iterator[tuple[int, int, int]]:
-    """Yield id and user of each process with one of these effective users, and a number that a later process lacks."""
+    """Yield PID, UID and /proc inode (which detects PID reuse) of each process with one of these effective UIDs."""
     for name in filter(str.isdigit, os.listdir("/proc") if users else ()):  # noqa: PTH208 - Path is slow
         try:
             status = os.stat(f"/proc/{name}")  # noqa: PTH116
@@ -100,7 +100,7 @@ def is_managed(process: Process, sentinel: int) -> bool | None:
 
 
 def send_signal(process: Process, number: int) -> None:
-    """Send a signal to a process, and never to a later one with its id. Raises OSError."""
+    """Send a signal to a process. Safe against PID reuse. Raises OSError."""
     with contextlib.suppress(ProcessLookupError):
         handle = os.pidfd_open(process.pid)
         try:

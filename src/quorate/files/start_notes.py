@@ -10,12 +10,12 @@ SUFFIX: Final = ".json"
 
 
 def mark_path(marks: Path, resource_id: str) -> Path:
-    """Return the path of the copy of a start note that a reboot deletes, and that needs no room on a disk."""
+    """Return the path of a start note's volatile copy, which needs no disk space and which a reboot deletes."""
     return marks / f"{resource_id}.started"
 
 
 def noted_resources(folder: Path) -> list[str]:
-    """Return the ids of the resources with a start note, the last one that was started first."""
+    """Return the IDs of the resources with a start note, the most recently started first."""
     found: dict[str, int] = {}
     for path in folder.glob(f"*{SUFFIX}"):
         with contextlib.suppress(OSError):

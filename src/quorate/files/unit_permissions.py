@@ -1,14 +1,13 @@
-"""The files with which only the cluster starts the systemd units of its resources (decision 0162).
+"""systemd drop-ins that let only the cluster start the units of its resources (decision 0162).
 
-Each unit gets an additional *settings file*. With it, systemd starts the unit only while the *permission file* of the
-unit exists. A permission file contains the control group of its unit. So every process of Quorate, and also the stop
-commands of `quorate.service`, can end the unit without the help of systemd. The names of settings files begin
-with `~`, so that systemd reads them last, and no other file can undo them.
+With the drop-in, systemd starts a unit only while its *permission file* exists. That file contains the unit's cgroup,
+so any Quorate process, and the stop commands of `quorate.service`, can kill the unit without systemd. Drop-in names
+start with `~`, so that they are read last and nothing overrides them.
 
-If it is not enough to kill its processes, a running unit also has a *stop list*, with the units that systemd must stop
-(decision 0207).
+If killing its processes is not enough, a running unit also has a *stop list* of units that systemd must stop (decision
+0207).
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ PERMISSIONS: Final = Path("/run/quorate/may-run")
 STOP_LISTS: Final = Path("/run/quorate/must-stop")
 SETTINGS: Final = Path("/etc/systemd/system")
 BLOCK_FILE: Final = "~former-cluster.conf"
-"""The settings file that keeps a unit from starting after this machine has left its cluster."""
+"""The drop-in that keeps a unit from starting after this machine has left its cluster."""
 
 _CONDITION_TEXT: Final = """\
 # Written by Quorate: {unit} is a resource of the cluster, so only the cluster starts this unit.
@@ -54,9 +53,9 @@ _KILL_UNTIL_REMOVED: Final = read_script(__file__, "kill-until-removed")
 
 
 def take_control(members: Mapping[str, Iterable[str]]) -> bool:
-    """Let only the cluster start these units, each with its members. Let everybody start all other units again.
+    """Install the drop-ins for these units and their members, and remove all others. Raises OSError.
 
-    Return True if a settings file was changed. It is in force after the next reload of systemd. Raises OSError.
+    Return True if a drop-in changed, which takes effect after the next daemon-reload.
     """
     wanted: dict[Path, str] = {}
     for unit, names in members.items():
@@ -69,9 +68,9 @@ def take_control(members: Mapping[str, Iterable[str]]) -> bool:
 
 
 def block_units() -> None:
-    """Keep the units of the cluster from starting on this machine, which leaves the cluster. Raises OSError.
+    """Keep the cluster's units from starting on this machine, which is leaving the cluster. Raises OSError.
 
-    Most units are enabled. So the next boot would start a second copy of a service that still runs in the cluster.
+    Most units are enabled, so the next boot would start a second instance of a service that still runs in the cluster.
     """
     files = _settings_files()
     for path in files:
@@ -89,7 +88,7 @@ def block_units() -> None:
 
 
 def blocked_units() -> dict[str, Path]:
-    """Return the units of a former cluster that this machine does not start, each with the file that prevents it."""
+    """Return the blocked units of a previous cluster, each with the drop-in that blocks it."""
     return {path.parent.name.removesuffix(".d"): path for path in sorted(SETTINGS.glob(f"*.d/{BLOCK_FILE}"))}
 
 
@@ -103,7 +102,7 @@ def _write(path: Path, text: str) -> bool:
     make_folder(path.parent)
     folder = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        write_file(folder, path.name, text.encode(), 0o644)  # a file that a power loss empties would not stop the unit
+        write_file(folder, path.name, text.encode(), 0o644)  # fsync: an empty file would not block the unit
     finally:
         os.close(folder)
     return True
@@ -114,7 +113,7 @@ def _delete(path: Path) -> bool:
         return False
     path.unlink()
     with contextlib.suppress(OSError):
-        path.parent.rmdir()  # other settings may be in this folder
+        path.parent.rmdir()  # the directory may hold other drop-ins
     return True
 
 
@@ -124,7 +123,7 @@ def stop_list_path(unit: str) -> Path:
 
 
 def write_stop_list(unit: str, members: Iterable[str]) -> None:
-    """Note that only the stop of these units, in this order, ends the unit. Raises OSError."""
+    """Record the units that must be stopped, in this order, to stop the unit completely. Raises OSError."""
     STOP_LISTS.mkdir(mode=0o755, parents=True, exist_ok=True)
     # The sentinel locks this file while it stops the unit. A user who could read it could take that lock first.
     with locate_file(str(stop_list_path(unit))) as location:
@@ -143,15 +142,15 @@ def allow_start(unit: str, control_group: str) -> None:
 
 
 def forbid_start(unit: str) -> None:
-    """Forbid the next start of the unit. A running unit runs on."""
+    """Forbid the next start of the unit. A running unit keeps running."""
     permission_path(unit).unlink(missing_ok=True)
 
 
 def end_unit(unit: str, control_group: str) -> int:
-    """Forbid the unit, and kill all its processes until systemd has removed its control group.
+    """Forbid the unit, and kill its processes until systemd has removed its cgroup. Raises OSError.
 
-    Return a pid handle that becomes readable when the control group is removed, or -1 if it does not exist. Raises
-    OSError. One kill is not enough, because systemd can start more commands of the unit after it (ExecStopPost=).
+    Return a pidfd that becomes readable once the cgroup is gone, or -1 if it does not exist. One kill is not enough,
+    because systemd can run more commands afterwards (ExecStopPost=).
     """
     forbid_start(unit)
     folder = control_group_folder(control_group)

@@ -1,9 +1,9 @@
-"""Unmount a file system together with the mounts inside it, and never anything else.
+"""Unmount a file system and its submounts, and never anything else.
 
-An ordinary user can own a folder above a mount point, and can replace this folder by a link at any moment. So this
-module opens the folder, checks that it is the right one, and follows no link from there.
+An unprivileged user may own a directory above the mount point, and swap it for a symlink at any time. So the parent
+directory is opened and verified, and no symlink is followed from there.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _MS_PRIVATE: Final = ctypes.c_ulong(1 << 18)
 
 
 def with_inner_mounts(mounts: Sequence[Mount]) -> list[Mount]:
-    """Return these mounts and all mounts inside them, each before the mount that contains it. Raises OSError."""
+    """Return these mounts and all their submounts, children before parents. Raises OSError."""
     children: dict[int, list[Mount]] = {}
     for mount in all_mounts():
         children.setdefault(mount.parent, []).append(mount)
@@ -40,7 +40,7 @@ def with_inner_mounts(mounts: Sequence[Mount]) -> list[Mount]:
 
 
 def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
-    """Unmount these mounts and all mounts inside them. Return a sentence for each one that stays. Raises OSError.
+    """Unmount these mounts and their submounts. Return a message for each one that remains. Raises OSError.
 
     With `force`, the kernel does not wait for the server of a network file system among `mounts`.
     """
@@ -48,7 +48,7 @@ def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
     _separate(tree)
     for mount in tree:
         try:
-            if mount in all_mounts():  # the unmount of a copy can have removed it
+            if mount in all_mounts():  # a propagated unmount may have removed it
                 flags = _UMOUNT_NOFOLLOW | (_MNT_FORCE if force and mount in mounts else 0)
                 with _place_of(mount) as place:
                     _check(_LIBRARY.umount2(place, flags))
@@ -58,7 +58,7 @@ def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
 
 
 def _separate(tree: Sequence[Mount]) -> None:
-    """Keep unmounts from spreading to the rest of the machine. Raises OSError.
+    """Make shared mounts private, so that unmounts do not propagate outside the tree. Raises OSError.
 
     After `mount --rbind /dev /srv/data/dev`, the kernel would unmount /dev/pts together with /srv/data/dev/pts.
     """
@@ -81,7 +81,7 @@ def _check(result: int) -> None:
 
 @contextlib.contextmanager
 def _place_of(mount: Mount) -> Iterator[bytes]:
-    """Return a path of the mount point in which no user can change the folders above it. Raises OSError."""
+    """Yield a path to the mount point that is pinned to its parent's descriptor. Raises OSError."""
     folder = os.open(mount.point.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         opened = Path(f"/proc/self/fd/{folder}")

@@ -1,1 +1,1 @@
-"""Defines the values that Quorate stores and sends, and the rules for their form."""
+"""The values that Quorate stores and sends, and their validation rules."""

@@ -1,6 +1,6 @@
-"""Defines the records of alerts, and of those who receive them.
+"""Records of alerts and their receivers.
 
-`core.alerts` decides what is an alert and who gets it, and `node.tasks.alerts` sends it.
+`core.alerts` decides what raises an alert and who gets it, and `node.tasks.alerts` delivers it.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ AlertSeverity = Literal["error", "warning"]
 INCIDENT: Final = "incident"
 """The kind of an alert about a failure that moved groups. All other kinds are codes of problems."""
 CANNOT_REPORT: Final = "node_cannot_report"
-"""The kind of the alerts that a node sends without the cluster database."""
+"""The kind of alert that a node sends while it cannot reach the cluster database."""
 
 
 class AlertReceiver(Value, frozen=True, kw_only=True):
-    """Somebody, or a program, that receives alerts."""
+    """A destination for alerts: email addresses, a webhook or a command."""
 
     name: str
     managed_by: str = ""
-    """The mark of the configuration file that has this object (decision 0191). Empty: no file has it."""
+    """The label of the configuration file that manages this object (decision 0191), or empty."""
     way: AlertWay
     target: str
     """The mail addresses, the URL of the webhook, or the path of the command. Empty if the URL is a secret."""
@@ -36,22 +36,23 @@ class AlertReceiver(Value, frozen=True, kw_only=True):
     sender: str = ""
     """The mail address of the sender. Empty: `quorate` at the node that sends the alert."""
     user: str = ""
-    """The user at the mail server, or the user of the operating system as whom the command runs."""
+    """The SMTP user name, or the system user that runs the command."""
     secrets: dict[str, Secret] = {}
     """`password` of the user at the mail server, `token` for the webhook, or the whole `url` of the webhook."""
     since_s: float = 0.0
     """The wall time at which the receiver was created, in seconds. It gets no older alerts."""
     alive_every_s: int = 0
-    """If not 0, the receiver is an outside monitor. It gets a heartbeat at this interval, and no alerts."""
+    """If not 0, the receiver is an external monitor (a dead man's switch): it gets heartbeats at this interval, and
+    no alerts."""
 
 
 class Delivery(Value, frozen=True, kw_only=True):
-    """What one receiver has got of an alert."""
+    """The delivery state of one alert for one receiver."""
 
     began: bool = False
-    """True if the receiver knows that the alert has begun."""
+    """True if the receiver was notified that the alert was raised."""
     ended: bool = False
-    """True if the receiver knows that the alert has ended."""
+    """True if the receiver was notified that the alert was resolved."""
     tries: int = 0
     """The number of failed attempts since the last successful one."""
     tried_s: float = 0.0
@@ -61,7 +62,7 @@ class Delivery(Value, frozen=True, kw_only=True):
 
 
 class Alert(Value, frozen=True, kw_only=True):
-    """Something that people should know, and what became of the messages about it."""
+    """An alert, with the delivery state of its notifications."""
 
     id: str
     kind: str
@@ -73,13 +74,13 @@ class Alert(Value, frozen=True, kw_only=True):
     began_s: float
     """The wall time at which the alert began, in seconds."""
     ended_s: float = 0.0
-    """The wall time at which the problem was gone, in seconds; or 0."""
+    """The wall time at which the problem was resolved, in seconds, or 0."""
     includes: tuple[tuple[str, str], ...] = ()
-    """The kind and subject of each alert that has the same cause. Those who get this alert do not get these."""
+    """Kind and subject of each alert with the same cause. Receivers of this alert do not get those."""
     consequences: tuple[str, ...] = ()
-    """What these alerts say, for the message about the beginning."""
+    """The texts of the included alerts, for the first notification."""
     deliveries: dict[str, Delivery] = {}
-    """What became of the messages, by the receiver's name in lower case."""
+    """The delivery state, by lowercase receiver name."""
 
     @property
     def whole_text(self) -> str:
@@ -88,5 +89,5 @@ class Alert(Value, frozen=True, kw_only=True):
 
     @property
     def lasts(self) -> bool:
-        """Return True if the alert is about a state that can end. An incident has always ended already."""
+        """Return True if the alert is about an ongoing condition. An incident is always over already."""
         return self.kind != INCIDENT

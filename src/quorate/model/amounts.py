@@ -1,4 +1,4 @@
-"""Read and write times and sizes as people do: `5s`, `15min`, `2GiB`."""
+"""Parse and format human-readable durations and sizes: `5s`, `15min`, `2GiB`."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ def _scale(unit: str) -> Mapping[str, int]:
 
 
 def example_of(unit: str) -> str:
-    """Return an example of an amount in this unit; empty if it is neither a time nor a size."""
+    """Return example values for a unit, or "" if it is neither a duration nor a size."""
     return "90s, 15min or 2h" if unit in _TIMES else "500MiB or 2GiB" if unit in _SIZES else ""
 
 
 def read_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
-    """Return a time or size in `unit`, as a whole number if possible. Return None if the text is none.
+    """Parse a duration or size into `unit`, as an integer if possible. Return None if it is invalid.
 
-    A number without a unit has the unit `bare`, or else `unit`.
+    A number without a unit is in the unit `bare`, or else in `unit`.
     """
     found, scale = _AMOUNT.fullmatch(text.strip()), _scale(unit)
     if found is None or (given := _OTHER_NAMES.get(found[2], found[2]) or bare or unit) not in scale:
@@ -36,13 +36,13 @@ def read_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
 
 
 def size_text(size_bytes: int) -> str:
-    """Return a measured size, rounded for people, such as `1.5 GiB`."""
+    """Format a measured size, rounded, such as `1.5 GiB`."""
     name, size = next((one for one in _SIZES.items() if size_bytes >= one[1]), ("bytes", 1))
     return f"{size_bytes / size:.{int(size_bytes < 10 * size)}f}".removesuffix(".0") + f" {name}"
 
 
 def amount_text(amount: float, unit: str) -> str:
-    """Return an amount in the largest unit that keeps it exact, such as `1 h` for 3,600,000 ms."""
+    """Format an amount in the largest unit that keeps it exact, such as `1 h` for 3,600,000 ms."""
     scale = _scale(unit)
     for name, size in scale.items():
         if amount and not amount * scale[unit] % size:

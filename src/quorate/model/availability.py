@@ -1,7 +1,7 @@
-"""Defines the records of how long each group did not work, by month and cause (decision 0188).
+"""Records of each group's downtime, by month and cause (decision 0188).
 
-`core.incidents.interruptions` finds interruptions, and the coordinator records them. All times are wall times in
-seconds, which people see, but no decision uses.
+`core.incidents.interruptions` detects interruptions, and the coordinator records them. All times are wall times in
+seconds, and are informational only.
 """
 
 from __future__ import annotations
@@ -20,18 +20,17 @@ InterruptionCause = Literal[
     "maintenance",
     "on_request",
 ]
-"""Why a group did not work.
+"""Why a group was down.
 
-- *no_majority*: the cluster had lost its majority, or all nodes were down.
-- *suspension*: the owner had no lease for a while, and went on afterwards.
-- *on_request*: people kept the group offline.
-"""
+- *no_majority*: the cluster had lost quorum, or all nodes were down.
+- *suspension*: the owner had no lease for a while, and then resumed.
+- *on_request*: an administrator kept the group offline."""
 NOT_COUNTED: Final[frozenset[InterruptionCause]] = frozenset({"maintenance", "on_request"})
 """Causes that do not lower the availability of a group."""
 
 
 class Interruption(Value, frozen=True, kw_only=True):
-    """A time in which a group does not work, and which has not ended yet."""
+    """An ongoing outage of a group."""
 
     since_s: float
     cause: InterruptionCause
@@ -46,21 +45,21 @@ class CauseTotal(Value, frozen=True, kw_only=True):
 
 
 class GroupAvailability(Value, frozen=True, kw_only=True):
-    """What is known of the interruptions of a group."""
+    """The downtime history of a group."""
 
     first_s: float
-    """The time since when the interruptions of the group are recorded."""
+    """When recording began for this group."""
     until_s: float = 0.0
     """The end of the last recorded interruption. Interruptions before this time are not counted again."""
     open: Interruption | None = None
-    """The present interruption, if it has lasted for some time already."""
+    """The current interruption, once it has lasted for some time."""
     months: dict[str, dict[InterruptionCause, CauseTotal]] = {}
     """The interruptions by month, such as 2026-12, and by cause."""
 
 
 class LastCoordinator(Value, frozen=True, kw_only=True):
-    """When a coordinator last worked. The next one finds out from this record how long the cluster had none."""
+    """When a coordinator was last active. Its successor derives from this how long there was none."""
 
     at_s: float
     stopping: bool = False
-    """True if people were stopping all nodes at that time."""
+    """True if the whole cluster was being stopped at that time."""

@@ -1,7 +1,7 @@
-"""Defines the base classes of values, and converts stored or sent values to JSON and back.
+"""Base classes of values, and their JSON serialization.
 
-Decoding drops unknown fields. Therefore a cluster writes fields that an older release would lose only after its
-functional level was raised.
+Decoding drops unknown fields. So a cluster writes fields that an older release would lose only after its functional
+level is raised.
 """
 
 from __future__ import annotations
@@ -15,26 +15,26 @@ import msgspec
 from msgspec import field as field  # noqa: PLC0414 - for the modules that define values
 
 DECODING_ERRORS: Final = (msgspec.MsgspecError, ValueError, RecursionError)
-"""All exceptions that msgspec raises for bytes that are not JSON of the expected type. msgspec has no exception of its
-own for text that is not UTF-8 (UnicodeDecodeError), or for too many levels (RecursionError)."""
+"""All exceptions that msgspec raises for invalid input, including UnicodeDecodeError for bad UTF-8 and
+RecursionError for deep nesting."""
 
 
 class Value(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The base class of frozen values with a JSON form."""
+    """Base class of frozen values that are serialized as JSON."""
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
 class LocalValue(msgspec.Struct, frozen=True):
-    """The base class of frozen values that stay in one process. They have no JSON form.
+    """Base class of frozen values that stay in one process and are never serialized.
 
-    Such a class is defined much faster than a dataclass. Modules that the sentinel loads contain dataclasses instead,
-    because the sentinel uses only the standard library (decision 0201).
+    Such a class is much faster to define than a dataclass. Modules that the sentinel loads use dataclasses instead,
+    because it uses only the standard library (decision 0201).
     """
 
 
 @dataclass_transform(field_specifiers=(field,))
 class MutableState(msgspec.Struct):
-    """The base class of objects that stay in one process, and whose fields change."""
+    """Base class of mutable structs that stay in one process."""
 
 
 T = TypeVar("T")
@@ -49,13 +49,13 @@ class Damaged(ValueError):
 
 
 if TYPE_CHECKING:
-    # mypy checks the names and types of the fields only for this function. It takes structs for dataclasses.
+    # mypy checks field names and types only for this function, and treats structs as dataclasses.
     from dataclasses import replace as replace  # noqa: PLC0414
 else:
 
     def replace(value: T, /, **changes: object) -> T:
         """Return a copy of a struct or dataclass with some fields changed."""
-        try:  # asking for the type first would double the time
+        try:  # checking the type first would double the time
             return msgspec.structs.replace(value, **changes)  # noqa: TID251
         except TypeError:
             if isinstance(value, msgspec.Struct):
@@ -120,9 +120,9 @@ _prepared: Final[dict[object, object]] = {}
 
 
 def prepared(kind: type[T]) -> type[T]:
-    """Return a type after msgspec has examined it and all types in it. Use this where threads can decode the type.
+    """Have msgspec analyze a type under a lock, and return it. Use this wherever threads may decode the type.
 
-    msgspec examines a type at its first use. If a second thread uses the type meanwhile, the process crashes.
+    msgspec analyzes a type on first use. If a second thread uses it meanwhile, the process crashes.
     """
     if kind not in _prepared:
         with _preparing:
@@ -131,12 +131,12 @@ def prepared(kind: type[T]) -> type[T]:
 
 
 def encode(value: object) -> bytes:
-    """Return the value as JSON. Equal values give equal bytes."""
+    """Serialize a value as JSON. Equal values give equal bytes."""
     return msgspec.json.encode(value)
 
 
 def decode(data: bytes, kind: type[T], where: str = "value") -> T:
-    """Return the value of type `kind` that is in `data` as JSON. Raise Damaged if there is none."""
+    """Parse JSON as a value of type `kind`. Raise Damaged if it is invalid."""
     try:
         return msgspec.json.decode(data, type=prepared(kind))
     except DECODING_ERRORS as error:

@@ -1,6 +1,6 @@
-"""Makes and reads the ids of changes.
+"""Create and parse change IDs.
 
-The id of a change is a ULID: the time of the change in milliseconds, and 80 random bits. So the ids sort by time.
+A change ID is a ULID: a millisecond timestamp and 80 random bits, so IDs sort by time.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ CHANGE_ID_PATTERN: Final = f"^[0-7][{_DIGITS}]{{{_LENGTH - 1}}}$"
 
 
 def make_change_id(time_s: float, random_bytes: bytes) -> str:
-    """Return a new id for a change at this time, which is given in seconds since 1970."""
+    """Return a new change ID for this Unix timestamp."""
     number = (int(time_s * 1000) & (1 << 48) - 1) << 80 | int.from_bytes(random_bytes, "big")
     return "".join(_DIGITS[number >> shift & 31] for shift in range(125, -5, -5))
 
 
 def change_id_time_s(text: str) -> float | None:
-    """Return the time in the id of a change, in seconds since 1970. Return None if the text is no such id."""
+    """Return the Unix timestamp in a change ID, or None if the ID is invalid."""
     if len(text) != _LENGTH or not set(text) <= set(_DIGITS) or text[0] > "7":
         return None
     number = 0

@@ -1,7 +1,7 @@
-"""Defines checks, which every node runs to learn if it is a good place for groups, and their results (decision 0252).
+"""Checks that every node runs to see whether it is fit to own groups, and their results (decision 0252).
 
-A check belongs to the cluster, and asks about the node: does it reach its gateway, has it free space? A health check
-(`resources.health_check`) belongs to a resource, and asks about that resource.
+A check is cluster-wide and tests the node: can it reach its gateway, does it have free space? A health check
+(`resources.health_check`) belongs to one resource and tests that.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ RANGES: Final = {
     "failures": (1, 100),
     "recovery_ms": (0, 86_400_000),
 }
-"""The smallest and the largest value that each number in the settings of a check can have."""
+"""Minimum and maximum of each numeric setting of a check."""
 
 CheckState = Literal["passed", "failed", "recovering"]
-"""*recovering*: the check had failed, and succeeds again, but not for long enough. Such a node keeps its groups, and
-other nodes come first for new ones."""
+"""*recovering*: the check passes again, but not yet for long enough. The node keeps its groups, but other nodes are
+preferred for new ones."""
 
 
 class CheckSpec(Value, frozen=True, kw_only=True):
@@ -33,11 +33,11 @@ class CheckSpec(Value, frozen=True, kw_only=True):
     name: str
     description: str = ""
     managed_by: str = ""
-    """The mark of the configuration file that has this object (decision 0191). Empty: no file has it."""
+    """The label of the configuration file that manages this object (decision 0191), or empty."""
     targets: tuple[str, ...] = ()
-    """What the check tries. One target that succeeds is enough."""
+    """What the check probes. It passes if any target does."""
     user: str = ""
-    """The user who runs the commands among the targets."""
+    """The user that runs command targets."""
     interval_ms: int = 2_000
     timeout_ms: int = 2_000
     failures: int = 3
@@ -50,18 +50,18 @@ class CheckReport(Value, frozen=True, kw_only=True):
     incarnation: str
     state: CheckState
     problem: str = ""
-    """The error because of which the check has failed. Empty if it has passed."""
+    """The error with which the check failed. Empty if it passed."""
     tried_at_revision: int = 0
-    """The revision of the database that the node had seen before a try that succeeded. So this try began after all
-    results up to this revision. 0: a try has failed since."""
+    """The store revision that the node had seen before a successful attempt, which is thus newer than all results up
+    to it. 0 if an attempt has failed since."""
     failing_since_revision: int = 0
-    """The revision of the database that the node had seen when the check stopped passing. 0: the check has passed."""
+    """The store revision that the node had seen when the check started failing. 0 if it passed."""
     at_s: float = 0.0
-    """The wall time at which `state` began, in seconds. People see this time, but no decision uses it."""
+    """The wall time at which `state` began, in seconds. Informational only."""
 
 
 class PingCheck(LocalValue):
-    """The check succeeds if an IP address answers an echo request."""
+    """Passes if an IP address replies to a ping."""
 
     address: str
 
@@ -73,7 +73,7 @@ class LinkCheck(LocalValue):
 
 
 class FreeCheck(LocalValue):
-    """The check succeeds if the file system of a folder has at least so much room for ordinary users."""
+    """Passes if a directory's file system has at least this much space for unprivileged users."""
 
     folder: str
     percent: int = 0
@@ -84,10 +84,10 @@ Target = HealthCheck | PingCheck | LinkCheck | FreeCheck
 
 
 def read_target(text: str) -> Target | None:
-    """Return the target that a text describes. Return None if the text has a wrong form.
+    """Parse a check target. Return None if it is invalid.
 
-    Right forms are those of a health check, `ping://ADDRESS`, `link:INTERFACE`, `free:/PATH:10%` and `free:/PATH:5GiB`.
-    A name is no target for ping, because the check would fail with the name server.
+    Valid forms are those of a health check, `ping://ADDRESS`, `link:INTERFACE`, `free:/PATH:10%` and `free:/PATH:5GiB`.
+    Ping takes no host name, because the check would then fail whenever DNS does.
     """
     if not text.isprintable():
         return None

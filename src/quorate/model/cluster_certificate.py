@@ -1,4 +1,4 @@
-"""Defines the certificate that all nodes show at the cluster's own address (decision 0174)."""
+"""The certificate that all nodes present at the cluster's own address (decision 0174)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.model.base import Value
 from quorate.model.secret import Secret
 
 BINDING: Final = "cluster/certificate"
-"""The text that binds the encrypted private key to this certificate. It cannot be decrypted for anything else."""
+"""Associated data for encrypting the private key, so that it cannot be decrypted for another purpose."""
 
 
 class ClusterCertificate(Value, frozen=True, kw_only=True):
@@ -18,12 +18,12 @@ class ClusterCertificate(Value, frozen=True, kw_only=True):
     """The certificate and the intermediate certificates, as PEM."""
     key: Secret
     public_key: str
-    """The SHA-256 hash of the public key, by which profiles recognise the cluster."""
+    """SHA-256 of the public key, which client contexts pin to recognize the cluster."""
     names: tuple[str, ...]
-    """The addresses and DNS names of the cluster for which the certificate was made or checked."""
+    """The addresses and DNS names for which the certificate was issued or verified."""
     expires_s: float
     keys_number: int
-    """The number of the shared keys when the private key was made or given. A node that was evicted later knows the
+    """The number of the shared keys when the private key was generated or imported. Nodes evicted later know the
     private key."""
     from_site: bool = False
-    """True if an administrator gave the certificate. False if the cluster made it."""
+    """True if an administrator supplied the certificate, False if the cluster issued it."""

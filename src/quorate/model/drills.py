@@ -1,6 +1,6 @@
-"""Defines the records of drills: failures that people cause on purpose, to see that the cluster can handle them.
+"""Records of drills: failures injected on purpose, to verify that the cluster handles them.
 
-`core.drills` decides when a drill may begin and when it ends (decision 0189).
+`core.drills` decides when a drill may start and when it ends (decision 0189).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ ACTIVE: Final[frozenset[DrillState]] = frozenset({"starting", "running"})
 
 
 class DrilledGroup(Value, frozen=True, kw_only=True):
-    """How long a group did not work during a drill."""
+    """A group's downtime during a drill."""
 
     name: str
     away_ms: int
@@ -33,7 +33,7 @@ class Drill(Value, frozen=True, kw_only=True):
     """One drill and its result. All times are wall times in seconds, by the coordinator's clock."""
 
     id: str
-    """The id of the change that asked for the drill."""
+    """The ID of the change that requested the drill."""
     kind: DrillKind
     node: int
     resource: str = ""
@@ -42,7 +42,7 @@ class Drill(Value, frozen=True, kw_only=True):
     requested_s: float
     state: DrillState = "starting"
     stop: bool = False
-    """True if somebody asked to stop the drill."""
+    """True if a stop of the drill was requested."""
     incarnation: str = ""
     """The incarnation of the node when the drill began."""
     carried_out: bool = False
@@ -52,4 +52,4 @@ class Drill(Value, frozen=True, kw_only=True):
     why: str = ""
     """Why the drill was refused, stopped or has failed."""
     groups: tuple[DrilledGroup, ...] = ()
-    """The groups that did not work for some time, the longest time first."""
+    """The groups that had downtime, the longest first."""

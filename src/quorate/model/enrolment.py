@@ -1,7 +1,7 @@
-"""Defines the request and the answer with which a machine becomes a node of an existing cluster (design §8).
+"""The request and response with which a machine becomes a node of an existing cluster (design §8).
 
-`control.nodes.join` checks the request, which arrives as `POST /v1/join`. A new node is not admitted yet:
-`core.authority` decides when a node may take part.
+`control.nodes.join` validates the request (`POST /v1/join`). The new node is not admitted yet: `core.authority` decides
+when it may take part.
 """
 
 from __future__ import annotations
@@ -13,8 +13,7 @@ from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.shared_keys import NodeKeys
 
 ADD_EVICT_DELAY: Final = "add_evict_delay"
-"""The code of the refusal because a node was evicted a moment ago. This refusal ends by itself, so a machine that joins
-waits and asks again."""
+"""Error code for a join soon after an eviction. It is temporary, so the joining machine waits and retries."""
 
 
 class EnrolmentRequest(Value, frozen=True, kw_only=True):
@@ -28,7 +27,7 @@ class EnrolmentRequest(Value, frozen=True, kw_only=True):
     certificate_request: str
     version: str
     addresses: tuple[str, ...] = ()
-    """All addresses of the machine with their prefix lengths. The cluster looks here if `networks` lacks one of its."""
+    """All of the machine's addresses with prefix lengths, used for cluster networks that `networks` lacks."""
     release: int = 1
     lowest_release: int = 1
     """The oldest release with which the software of the machine can work."""
@@ -51,10 +50,7 @@ class Credentials(Value, frozen=True, kw_only=True):
 
 
 class EnrolmentAnswer(Value, frozen=True, kw_only=True):
-    """The answer to a machine that has become node `node`.
-
-    If the machine repeats its request, it gets the same node number.
-    """
+    """The response to a machine that has become node `node`. A repeated request gets the same number."""
 
     node: int
     cluster: ClusterSpec
@@ -63,10 +59,10 @@ class EnrolmentAnswer(Value, frozen=True, kw_only=True):
 
 
 class TokenRecord(Value, frozen=True, kw_only=True):
-    """The record of a join token, which is stored under the hash of the token's secret.
+    """The record of a join token, stored under the hash of its secret.
 
-    `used_by` is the hash of the public key that used the token. If the answer to a machine was lost, the same machine
-    can repeat its request and gets the same node number.
+    `used_by` is the hash of the public key that used the token. If the response was lost, the same machine can retry
+    and gets the same node number.
     """
 
     created_at: str
@@ -81,11 +77,10 @@ class TokenRecord(Value, frozen=True, kw_only=True):
     revoked_at: str = ""
     """The time at which the token was revoked, so that no machine can join with it. Empty if it was not revoked."""
     keys_number: int = 0
-    """The number of the shared keys when the token was made. Records of older releases do not have this number, and it
-    is then 0."""
+    """The number of the shared keys when the token was created. 0 in records of older releases."""
     credential: str = ""
-    """The password or certificate of the author. An unused token counts only as long as this does. Empty if root has
-    made the token on a node, and in records of older releases."""
+    """The author's password or certificate. An unused token is valid only as long as that is. Empty if root created
+    the token on a node, and in records of older releases."""
 
 
 class AuditRecord(Value, frozen=True, kw_only=True):
@@ -103,7 +98,7 @@ class AuditRecord(Value, frozen=True, kw_only=True):
     reason: str = ""
     detail: str = ""
     operation: str = ""
-    """The id of the move or drain that the change has begun. A client can wait for its end later."""
+    """The ID of the move or drain that the change started, which a client can wait for."""
     left: int = 0
     """The node that the group leaves, if the change moves a group."""
     objects: tuple[str, ...] = ()

@@ -1,7 +1,7 @@
-"""Defines what nodes know about the versions of etcd, and which change of the version etcd survives (decision 0246).
+"""The etcd versions that nodes report, and which upgrades are safe (decision 0246).
 
-A *series* is a version without its last number, such as 3.5. The data of a cluster have the format of the oldest series
-that a member runs. When all members run the next series, etcd converts the data, and there is no way back.
+A *series* is a major.minor version, such as 3.5. The data format is that of the oldest series that any member runs.
+Once all members run the next series, etcd converts the data irreversibly.
 """
 
 from __future__ import annotations
@@ -14,14 +14,13 @@ from quorate.model.base import LocalValue, Value
 Version = tuple[int, ...]
 
 LAST_STEPS: Final[dict[Version, Version]] = {(3, 5): (3, 5, 26), (3, 6): (3, 6, 11)}
-"""The version that all members must have run before one of them leaves the series, by etcd's upgrade guides.
+"""Minimum version that all members must run before any of them leaves the series, by etcd's upgrade guides.
 
-etcd 3.5 before 3.5.26 can store a voter as a learner. Then 3.6 ends at each start (etcd issue 19557).
-"""
+etcd 3.5 before 3.5.26 can store a voter as a learner, and 3.6 then exits at every start (etcd issue 19557)."""
 
 
 class EtcdVersions(Value, frozen=True, kw_only=True):
-    """The versions of etcd in one cluster. Everything that nobody has reported is empty."""
+    """The etcd versions in one cluster. Unreported fields are empty."""
 
     data: str = ""
     """The series whose format the data have."""
@@ -30,7 +29,7 @@ class EtcdVersions(Value, frozen=True, kw_only=True):
 
 
 class EtcdReport(Value, frozen=True, kw_only=True):
-    """What one node reports about etcd. Everything that it does not know is empty."""
+    """What one node reports about etcd. Unknown fields are empty."""
 
     installed: str = ""
     """The version with which the node would start its member now."""
@@ -39,23 +38,23 @@ class EtcdReport(Value, frozen=True, kw_only=True):
     data: str = ""
     """The series whose format the data had then."""
     of_quorum_resource: str = ""
-    """The last known version of the database member on the quorum resource. Only the coordinator reports it."""
+    """The last known version of the etcd member on the quorum resource. Only the coordinator reports it."""
     restarts: bool = False
     """True from an upgrade of the node until its member runs the installed version, or turns out to keep its own."""
 
 
 class UnsafeStep(LocalValue):
-    """Why a member must not start with a version, and which version people must install first."""
+    """Why a member must not start with a version, and which version to install first."""
 
     why: str
     install: str
-    """A version in words, such as `3.5.26 or a later 3.5`."""
+    """A human-readable version, such as `3.5.26 or a later 3.5`."""
     everywhere: bool = False
     """True if all members must run this version first. Otherwise only this member needs it."""
 
 
 def numbers(version: str) -> Version:
-    """Return the numbers of a version or a series, for example (3, 5, 16). Return nothing for any other text."""
+    """Parse a version or series into a tuple such as (3, 5, 16). Return () if it is invalid."""
     found = re.fullmatch(r"(\d{1,4})\.(\d{1,4})(?:\.(\d{1,4}))?(?:\+\S*)?", version, re.ASCII)
     return tuple(int(number) for number in found.groups() if number is not None) if found else ()
 
@@ -87,5 +86,5 @@ def unsafe_step(known: EtcdVersions, offered: str) -> UnsafeStep | None:
 
 
 def _of(series: Version) -> str:
-    """Return the versions of a series from which the next step is possible, in words."""
+    """Describe the versions of a series from which the next upgrade is possible."""
     return f"{dotted(LAST_STEPS[series])} or a later {dotted(series)}" if series in LAST_STEPS else dotted(series)

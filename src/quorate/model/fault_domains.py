@@ -1,7 +1,7 @@
-"""Defines fault domains: sites, racks and chassis, whose nodes can fail together (behaviours 01 §9).
+"""Fault domains: sites, racks and chassis, whose nodes can fail together (behaviours 01 §9).
 
-The specification of a node names the fault domains that contain it. Therefore heartbeats and placement need no other
-record. The record in this module has what nodes cannot say: descriptions, and fault domains without nodes.
+A node's spec names the fault domains that contain it, so heartbeats and placement need no other record. The record here
+adds descriptions, and fault domains without nodes.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ class FaultDomain(Value, frozen=True, kw_only=True):
     """The name of the fault domain that contains this one. Empty for a site, and for a rack without a site."""
     description: str = ""
     location: str = ""
-    """Where people find the fault domain, for example an address or the number of a room."""
+    """The physical location, such as an address or a room number."""
 
 
 class FaultDomainTree(Value, frozen=True, kw_only=True):
-    """The fault domains that people have created or described."""
+    """The fault domains that administrators have created or described."""
 
     domains: dict[str, FaultDomain] = {}
     """The fault domains by their names in lower case."""

@@ -13,48 +13,46 @@ from quorate.model.secret import Secret
 
 FenceAction = Literal["off", "reboot"]
 RANGES: Final = {"level": (1, 9), "delay_ms": (0, 60_000), "retries": (0, 10), "timeout_s": (1, 600)}
-"""The smallest and the largest value that each number in the settings of a fence device can have."""
+"""Minimum and maximum of each numeric setting of a fence device."""
 
 RESERVED: Final = {"action", "option", "plug", "port", "nodename"}
-"""The parameters that the cluster itself passes to a fence agent, so that people cannot set them."""
+"""Parameters that the cluster itself passes to a fence agent, and that users therefore cannot set."""
 
 NEED_PACEMAKER: Final = {"fence_scsi", "fence_mpath", "fence_sbd", "fence_watchdog", "fence_compute", "fence_evacuate"}
-"""The agents that work only if Pacemaker also lets nodes in again (unfencing), or runs other services for them."""
+"""Agents that rely on Pacemaker for unfencing, or for running other services."""
 LEAVE_POWER_ON: Final = {
     *("fence_kdump", "fence_heuristics_ping", "fence_ack_manual"),
     *("fence_brocade", "fence_cisco_mds", "fence_sanbox2", "fence_ifmib"),
 }
-"""The agents that can succeed without switching the machine off."""
+"""Agents that can succeed without powering off the machine."""
 
 _AGENT: Final = re.compile(r"fence_[a-z0-9_]{1,60}")
 
 
 def is_agent(name: str) -> bool:
-    """Return True if this is the name of a fence agent.
-
-    A path is not a valid name, because all fence agents are directly in one folder.
-    """
+    """Return True if this is a valid fence agent name. Paths are not, because all agents are in one directory."""
     return _AGENT.fullmatch(name) is not None
 
 
 def confirms_too_early(name: str, value: str) -> bool:
     """Return True if this parameter lets an agent confirm a reboot while the machine still runs.
 
-    With `method=cycle`, an agent only sends the command. Otherwise it waits until the device says that the plug is off.
+    With `method=cycle`, an agent only sends the command. Otherwise it waits until the device reports that the power is
+    off.
     """
     return name == "method" and value.strip('" ').lower() == "cycle"
 
 
 class FenceDevice(Value, frozen=True, kw_only=True):
-    """A device that can switch nodes off. A program of the fence-agents family controls it."""
+    """A device that can power off nodes, controlled by an agent from fence-agents."""
 
     name: str
     managed_by: str = ""
-    """The mark of the configuration file that has this object (decision 0191). Empty: no file has it."""
+    """The label of the configuration file that manages this object (decision 0191), or empty."""
     agent: str
-    """The name of the fence agent. Every node looks for this program in its own folder of fence agents."""
+    """Name of the fence agent, which each node looks up in its own fence agent directory."""
     plugs: dict[str, str] = {}
-    """The name that the device has for each node that it can fence, by node number."""
+    """The device's plug (port) name for each node that it can fence, by node number."""
     parameters: dict[str, str] = {}
     secrets: dict[str, Secret] = {}
     """Parameters that are stored encrypted and never shown."""
@@ -62,12 +60,10 @@ class FenceDevice(Value, frozen=True, kw_only=True):
     level: int = 1
     """Devices with the lowest level are used first. A level succeeds only if all its devices succeed."""
     delay_ms: int = 0
-    """The pause before the fence agent is called for the first time. If the node returns during this pause, it is not
-    fenced."""
+    """Delay before the first call of the fence agent. A node that returns during it is not fenced."""
     retries: int = 1
     timeout_s: int = 30
-    """The time limit for one call of the fence agent. An agent that takes longer is killed, and the call counts as
-    failed."""
+    """Timeout for one call of the fence agent. A slower agent is killed, and the call counts as failed."""
 
 
 class FenceAttempt(Value, frozen=True, kw_only=True):

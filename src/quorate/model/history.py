@@ -1,8 +1,8 @@
-"""Defines how the history stores the former and new values of each change.
+"""How the history stores the old and new values of each change.
 
-The values are stored beside the audit record of the change (decision 0072). Only values of specifications are stored
-(`control.execution.specifications`). They are plain JSON objects without defaults, as in the database. A large record
-is compressed, because it is part of the transaction that makes the change, and the size of a transaction is limited.
+They are stored beside the change's audit record (decision 0072), for specs only (`control.execution.specifications`),
+as plain JSON objects without defaults. A large record is compressed, because it is part of the change's size-limited
+transaction.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from quorate.model.incident import IncidentOutcome
 
 PACKED_FROM_BYTES: Final = 16 << 10
 MAX_VALUES_BYTES: Final = 300 << 10
-"""The largest size of a compressed record. If a record is larger, the values are left out, and the record says so."""
+"""Maximum size of a compressed record. Above it, the values are omitted, and the record says so."""
 MAX_PLAIN_BYTES: Final = 32 << 20
-"""The largest size of the values of one change before they are compressed."""
+"""Maximum uncompressed size of one change's values."""
 
 Plain = dict[str, Any]
 
@@ -46,7 +46,7 @@ class PastValues(Value, frozen=True, kw_only=True):
 
 
 class HistoryFloor(Value, frozen=True, kw_only=True):
-    """The end of the deleted history: all changes up to this revision of the database were deleted."""
+    """The pruning point of the history: all changes up to this store revision were deleted."""
 
     revision: int
 
@@ -93,7 +93,7 @@ class ObjectChange(Value, frozen=True, kw_only=True):
 
 
 class MovedGroupView(Value, frozen=True, kw_only=True):
-    """What became of one group that moved because of a change."""
+    """The outcome for one group that moved because of a change."""
 
     group: str
     former: str
@@ -103,11 +103,11 @@ class MovedGroupView(Value, frozen=True, kw_only=True):
     why: str = ""
     """The reason why the group is not online."""
     duration_ms: int = 0
-    """The time from the order to stop until the group was online again, or had another final state."""
+    """Time from the stop order until the group was online again, or reached another final state."""
 
 
 class PastChangeView(Value, frozen=True, kw_only=True):
-    """One change with former and new values. `revision` is the revision of the database that the change created."""
+    """One change with its old and new values. `revision` is the store revision that it created."""
 
     id: str
     revision: int

@@ -1,7 +1,7 @@
-"""Defines the record of a failure that moved groups: its cause, its course, and the time of each phase (promise 5).
+"""The record of a failure that moved groups: its cause, timeline and phase durations (promise 5).
 
-`core.incidents` decides when an incident begins and ends. Times in milliseconds are measured by the clock of the node
-that wrote the record, and start at the beginning of the incident.
+`core.incidents` decides when an incident starts and ends. Times in milliseconds are relative to its start, on the clock
+of the node that wrote the record.
 """
 
 from __future__ import annotations
@@ -25,15 +25,14 @@ class PhaseDurations(Value, frozen=True, kw_only=True):
     """The time in milliseconds that each phase took. 0 means that the phase did not occur."""
 
     detect_ms: int = 0
-    """The time from the last sign of life of a lost node until it was suspected. For a failed resource: the time from
-    its first failure until the owner gave the group up."""
+    """Time from the last sign of life of a lost node until it was suspected. For a failed resource: from its first
+    failure until the owner gave up the group."""
     fence_ms: int = 0
-    """The time from the suspicion until there was the proof that the group requires: that nothing runs on the lost node
-    any more."""
+    """Time from the suspicion until the required proof that nothing runs on the lost node."""
     decide_ms: int = 0
     """The time from the proof until the coordinator stored its decision about the group."""
     stop_ms: int = 0
-    """The time from the order to stop until nothing of the group ran on the former owner any more."""
+    """Time from the stop order until the group had fully stopped on the previous owner."""
     start_ms: int = 0
     """The time from the assignment until the group was online."""
 
@@ -44,7 +43,7 @@ class IncidentGroup(Value, frozen=True, kw_only=True):
     id: str
     name: str
     former: int
-    """The number of the former owner."""
+    """The number of the previous owner."""
     owner: int
     """The number of the last owner."""
     outcome: IncidentOutcome
@@ -64,7 +63,7 @@ class IncidentEntry(Value, frozen=True, kw_only=True):
 
 
 class IncidentNote(Value, frozen=True, kw_only=True):
-    """What somebody found out about an incident."""
+    """An operator's note on an incident."""
 
     at: str
     """The time when the note was written, in UTC."""
@@ -76,15 +75,14 @@ class Incident(Value, frozen=True, kw_only=True):
     """A failure and its effects."""
 
     id: str
-    """The revision of the database with which the incident began. If several incidents began with the same revision,
-    the second one has the id `REVISION.2`, and so on."""
+    """The store revision at which the incident began. A second one at the same revision is `REVISION.2`, and so on."""
     cause: IncidentCause
     nodes: tuple[int, ...]
     """The numbers of the nodes that failed or lost their leases, or on which the resource failed."""
     sentence: str
     """A plain sentence that says what happened."""
     began_s: float
-    """The wall time at which the incident began, in seconds. People see this time, but no decision uses it."""
+    """The wall time at which the incident began, in seconds. Informational only."""
     duration_ms: int
     """The time until the last group was online again, or until the cluster had done all it could."""
     durations: PhaseDurations = PhaseDurations()
@@ -95,7 +93,7 @@ class Incident(Value, frozen=True, kw_only=True):
     timeline: tuple[IncidentEntry, ...] = ()
     recorded_by: int = 0
     notes: tuple[IncidentNote, ...] = ()
-    """The notes of people, the oldest first."""
+    """Operators' notes, the oldest first."""
 
     @property
     def has_recovered(self) -> bool:

@@ -1,7 +1,4 @@
-"""Names all keys of the cluster database below `/quorate/<cluster id>/` (design §8).
-
-The keys in this module are relative to this prefix.
-"""
+"""All keys of the cluster database, relative to the prefix `/quorate/<cluster id>/` (design §8)."""
 
 from __future__ import annotations
 
@@ -13,7 +10,7 @@ MEMBER = "member/"
 JOIN = "join/"
 SPEC = "spec/"
 LAST_SPECIFIED = "last-specified"
-"""An empty record that each command writes again if it changes a specification. Its revision guards the next one."""
+"""An empty record that every spec change rewrites. Its revision guards the next change."""
 SPEC_NODE = "spec/node/"
 SPEC_GROUP = "spec/group/"
 SPEC_RESOURCE = "spec/resource/"
@@ -34,22 +31,21 @@ INTENT_NODE = "intent/node/"
 INTENT_GROUP = "intent/group/"
 ASSIGNMENT = "assignment/"
 LAST_ASSIGNED = "last-assigned"
-"""An empty record that each transaction with assignments writes again. Its revision guards the next one."""
+"""An empty record that every transaction with assignments rewrites. Its revision guards the next one."""
 FACT = "fact/"
 FactKind = Literal[
     "adapters", "keys", "lapses", "paths", "quorum", "servers", "software", "store", "types", "units", "watchdog"
 ]
-"""What a node reports under its own key: its network interfaces (`adapters`), its progress in the replacement of the
-shared keys, its suspensions and stalls (`lapses`), the nodes that it hears on each network (`paths`), the quorum
-storage, its software, its member of the cluster database (`store`), the resource types that it cannot use, the systemd
-units of resources, the servers that run outside the cluster, or its watchdog."""
+"""The kinds of status that a node reports: network interfaces (`adapters`), key rotation progress, suspensions and
+stalls (`lapses`), the nodes that it hears on each network (`paths`), quorum storage, software, its etcd member
+(`store`), unusable resource types, systemd units of resources, servers that run outside the cluster, and its
+watchdog."""
 PATHS = "/paths"
-"""The last part of the key below FACT under which a node reports whose heartbeats it receives."""
+"""Suffix of the status key under which a node reports whose heartbeats it receives."""
 NAME = "name/"
 TOKEN = "token/"  # noqa: S105 - a place, not a secret
 USER = "user/"
-"""Certificates of people, by the hash of their public keys. These records are not part of a specification, so that no
-restore brings back a revoked certificate."""
+"""User certificates, by public key hash. They are not specs, so that no restore brings back a revoked one."""
 WITNESS = "witness/"
 """Records of witness hosts, by the hash of their public keys."""
 AUDIT = "audit/"
@@ -63,17 +59,17 @@ FORCED = "forced"
 """The record of the last start with forced quorum."""
 
 KEY_CHANGE = "key-change"
-"""The progress of the newest replacement of the keys that all nodes share."""
+"""The progress of the latest rotation of the shared keys."""
 
 BACKUP = "backup"
 """The state of the scheduled backups."""
 
 PASSWORD = "password/"  # noqa: S105 - a place, not a secret
-"""The passwords of people, by name in lower case."""
+"""User passwords, by lowercase name."""
 SESSION = "session/"
-"""The sessions of people who use the console, by the hash of the session's text."""
+"""Console sessions, by the hash of the session key."""
 SIGN_IN_LINK = "sign-in-link/"
-"""Links that sign in once, by the hash of their code."""
+"""One-time sign-in links, by the hash of their code."""
 
 CLUSTER_CERTIFICATE = "cluster-certificate"
 """The certificate of the cluster's own address."""
@@ -85,19 +81,19 @@ CHECKPOINT_DATA = "checkpoint-data/"
 """The content of checkpoints, in chunks. This content is read only to restore a checkpoint."""
 
 REPLICATION = "replication/"
-"""What is certain about the copies of each replicated resource, by resource."""
+"""What is certain about the replicas of each replicated resource, by resource."""
 
 GROUP_DATA = "group-data/"
-"""The keys that the programs of a group have stored, by group. Nodes keep no copy of them."""
+"""Keys that a group's programs have stored, by group. Not cached."""
 
 STORED_VALUES = "stored-values/"
-"""The values that the type of a resource has stored, by resource. Nodes keep no copy of them."""
+"""Values that a resource's type has stored, by resource. Not cached."""
 
 DISK_CLAIMS = "disk-claims"
-"""The record of which resource uses which disk. Nodes keep no copy of it."""
+"""The record of which resource uses which disk. Not cached."""
 
 FENCING = "fencing/"
-"""The results of fencing, by the number of the node that was to be switched off."""
+"""Fencing results, by the number of the target node."""
 
 FORMED = "formed"
 """The record of the last time that the cluster was formed."""
@@ -106,25 +102,25 @@ INCIDENT = "incident/"
 """Incidents, by the revision with which they began. Only the newest ones are kept."""
 
 PLANNED_MOVES = "planned-moves/"
-"""What became of the moves that people asked for, by the revision of their request. Only the newest ones are kept."""
+"""Outcomes of requested moves, by the revision of their request. Only the newest ones are kept."""
 
 ALERT = "alert/"
 """Alerts, by their ids. Only the newest ones are kept."""
 
 ALIVE = "alive"
-"""An empty record that the coordinator writes before each heartbeat to an outside monitor. Nodes keep no copy of it."""
+"""An empty record that the coordinator writes before each heartbeat to an external monitor. Not cached."""
 
 DRILL = "drill/"
-"""Drills and their results, by the id of the change that asked for them. Only the newest ones are kept."""
+"""Drills and their results, by the ID of the change that requested them. Only the newest ones are kept."""
 
 NODE_FAILURES = "node-failures/"
 """The failures of each node that count for its quarantine, by node number."""
 
 
 AVAILABILITY = "availability/"
-"""The interruptions of each group. Only the coordinator keeps a copy of these records."""
+"""The interruptions of each group. Only the coordinator caches them."""
 LAST_COORDINATOR = "last-coordinator"
-"""The time when a coordinator last worked."""
+"""When a coordinator was last active."""
 
 
 REPLICA = (
@@ -159,8 +155,7 @@ REPLICA = (
     CHECKPOINT,
     REPLICATION,
 )
-"""The prefixes of all keys of which every node keeps a copy. Nodes keep no copy of tokens and of the history of
-changes. These records are read from the database when they are needed."""
+"""Prefixes of the keys that every node caches. Tokens and the change history are read from the store on demand."""
 
 
 def member(node: int) -> str:
@@ -174,22 +169,22 @@ def join(node: int) -> str:
 
 
 def fact(node: int, kind: FactKind) -> str:
-    """Return the key of a node's report about its adapters, its keys, and so on."""
+    """Return the key of a node's status record of this kind."""
     return f"{FACT}{node}/{kind}"
 
 
 def fact_group(node: int, group: str) -> str:
-    """Return the key of a node's report about a group that it owns."""
+    """Return the key of a node's status record for a group that it owns."""
     return f"{FACT}{node}/group/{group}"
 
 
 def fact_replica(node: int, resource: str) -> str:
-    """Return the key of a node's report about its replica of a resource."""
+    """Return the key of a node's status record for its replica of a resource."""
     return f"{FACT}{node}/replica/{resource}"
 
 
 def fact_check(node: int, check: str) -> str:
-    """Return the key of a node's result about a check."""
+    """Return the key of a node's result for a check."""
     return f"{FACT}{node}/check/{check.casefold()}"
 
 

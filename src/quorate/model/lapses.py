@@ -1,7 +1,7 @@
-"""Defines what a node reports about the times in which it had no lease, or stood still (design §4 rule 15).
+"""A node's reports of times in which it had no lease or stalled (design §4 rule 15).
 
-People see these reports in incidents, in the availability of groups, and as advice. No decision uses them. Each
-duration is measured on the clock of the node that reports it.
+They are informational only, and appear in incidents, availability reports and advice. Durations are measured on the
+reporting node's clock.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ PAUSES_KEPT_S: Final = 30 * 86_400.0
 
 
 class Resumption(Value, frozen=True, kw_only=True):
-    """A time without a lease, after which the node got one again."""
+    """A period without a lease, after which the node resumed."""
 
     at_s: float
     """The wall time at which the node resumed. It also distinguishes the suspensions of one node."""
     ago_ms: int
     """The time from then until the node sent this report."""
     suspended_ms: int
-    """The time from the end of the lease until the node resumed."""
+    """Time from lease expiry until the node resumed."""
     since_heard_ms: int = 0
     """The time from the last heartbeat of another node until the node resumed; 0 if any packets still arrived."""
     silent_ms: int = 0
@@ -32,11 +32,11 @@ class Resumption(Value, frozen=True, kw_only=True):
     killed: tuple[str, ...] = ()
     """The ids of the groups of this node that had to start again."""
     is_new_incarnation: bool = False
-    """True if the node has killed all its groups. Its member record has said that, but not that it heard nobody."""
+    """True if the node has killed all its groups. Its member record shows that, but not that it was isolated."""
 
 
 class Pause(Value, frozen=True, kw_only=True):
-    """A time in which a node stood still, or heard no other node."""
+    """A period in which a node stalled, or heard no other node."""
 
     kind: Literal["stall", "silence"]
     at_s: float

@@ -1,4 +1,4 @@
-"""Limit how many log lines of one kind are written, so that nobody can push older lines out of a log."""
+"""Rate-limit log lines by kind, so that nobody can flood older lines out of a log."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ PERIOD_S: Final = 60.0
 
 
 class LineLimit:
-    """Counts the lines of each kind. The number of kinds must be limited."""
+    """A per-kind rate limiter for log lines. The number of kinds must be bounded."""
 
     def __init__(self, most: int = MAX_LINES) -> None:
         self._most = most
         self._counted: dict[Hashable, tuple[float, int]] = {}
-        """For each kind: when its present period began, and how many lines it has caused since then."""
+        """For each kind: the start of its current period, and its line count since then."""
 
     def admit(self, kind: Hashable, now_s: float) -> dict[str, int] | None:
-        """Count a log line. Return the extra fields for this line, or None if it is over the limit.
+        """Count a log line. Return extra fields for it, or None if it must be suppressed.
 
-        The first line of a period has the field `left_out`, if lines of the previous period were left out.
+        The first line of a period gets the field `left_out` if lines were suppressed in the previous one.
         """
         since_s, lines = self._counted.get(kind, (now_s, 0))
         left_out = 0

@@ -6,16 +6,12 @@ from quorate.model.base import Value
 
 
 class Maintenance(Value, frozen=True, kw_only=True):
-    """The maintenance of an object.
-
-    During the maintenance, people work on the object, so the cluster does not start, move or restart anything that
-    belongs to it.
-    """
+    """The maintenance mode of an object, in which the cluster does not start, move or restart any part of it."""
 
     author: str
     reason: str = ""
     since: str = ""
-    """The wall time at which the maintenance began, for people only."""
+    """The wall time at which the maintenance began. Informational only."""
     until_s: float = 0.0
     """The wall time in seconds at which the maintenance ends. 0 means that it has no end time."""
 

@@ -16,10 +16,7 @@ Proof = Literal["lease_over", "watchdog", "released", "ended", "fenced", "confir
 
 
 class CoordinatorRecord(Value, frozen=True, kw_only=True):
-    """The present coordinator and its epoch.
-
-    The epoch rises with every change and never returns to an earlier value.
-    """
+    """The current coordinator and its epoch, which increases with every change."""
 
     node: int
     epoch: int
@@ -45,17 +42,16 @@ class FormingRecord(Value, frozen=True, kw_only=True):
 
 
 class Attestation(Value, frozen=True, kw_only=True):
-    """The statement of a person or fence device that a suspected node is off (rule 10).
+    """An operator's or fence device's statement that a suspected node is off (rule 10).
 
-    This statement is valid only together with the suspicion. A node that is alive clears the suspicion, and so also
-    removes the statement.
+    It is valid only together with the suspicion. A live node clears the suspicion, and with it the statement.
     """
 
     kind: AttestationKind
     by: str
     """The name of the operator or of the fence device."""
     at: str
-    """The wall time of the statement. People see this time, but no decision uses it."""
+    """The wall time of the statement. Informational only."""
     reason: str = ""
 
 
@@ -70,11 +66,11 @@ class SuspicionRecord(Value, frozen=True, kw_only=True):
     """True if the node must leave the cluster even if it is alive. Then the node does not clear the suspicion."""
     attestation: Attestation | None = None
     silent_ms: int = 0
-    """How long the node had been silent when it was suspected. Only people see this value (`core.incidents`)."""
+    """How long the node had been unreachable when it was suspected. Informational only (`core.incidents`)."""
 
 
 class MemberRecord(Value, frozen=True, kw_only=True):
-    """The membership of a node, and the end of its last incarnation."""
+    """A node's membership, and how its last incarnation ended."""
 
     node: int
     state: MemberState
@@ -85,15 +81,15 @@ class MemberRecord(Value, frozen=True, kw_only=True):
     """The statement that the node is off, if the proof is *fenced* or *confirmed*."""
     boot_id: str = ""
     at_s: float = 0.0
-    """The wall time in seconds at which the node went up or down, by the clock of the node that wrote it. People see
-    this time, but no decision uses it. 0.0 means unknown."""
+    """The wall time in seconds at which the node went up or down, on the writer's clock. Informational only. 0.0
+    means unknown."""
     stopped_at_s: float = 0.0
-    """When the former incarnation of the node lost its right to run resources. The wall time in seconds, on the same
-    clock as `at_s`. Only people see it. 0.0 means unknown."""
+    """When the node's previous incarnation lost its right to run resources, on the same clock as `at_s`.
+    Informational only. 0.0 means unknown."""
     lease_ms: int = 0
     """The longest lease on which this incarnation may rely (rule 17). 0 if the node is down."""
     ending_ms: int = 0
-    """The longest time that this incarnation may take to end its resources after its lease."""
+    """Maximum time that this incarnation may take to stop its resources after its lease expires."""
 
 
 class NodeFailures(Value, frozen=True, kw_only=True):
@@ -105,16 +101,12 @@ class NodeFailures(Value, frozen=True, kw_only=True):
     """The wall times of the failures by the coordinator's clock, in seconds. These times are used for the quarantine,
     but never for authority."""
     expulsions: tuple[float, ...] = ()
-    """The wall times of those failures after which the node did not return at once
+    """The wall times of the failures after which the node did not return immediately
     (`core.membership.expulsion_limit`)."""
 
 
 class WatchdogFact(Value, frozen=True, kw_only=True):
-    """The report of a node about its watchdog.
-
-    The report names the incarnation in which the watchdog was armed, and the time after which the watchdog resets the
-    node.
-    """
+    """A node's watchdog status: the incarnation in which it was armed, and its timeout."""
 
     incarnation: str
     timeout_s: float = 0.0
@@ -127,12 +119,12 @@ class JoinRequest(Value, frozen=True, kw_only=True):
     incarnation: str
     boot_id: str = ""
     at_s: float = 0.0
-    """The wall time of the request in seconds, by the clock of the node that asks. Only people see this time."""
+    """The wall time of the request in seconds, on the requesting node's clock. Informational only."""
     stopped_at_s: float = 0.0
-    """When the former incarnation of the node lost its right to run resources, see `MemberRecord.stopped_at_s`."""
+    """When the previous incarnation lost its right to run resources; see `MemberRecord.stopped_at_s`."""
     lease_ms: int = 0
     ending_ms: int = 0
-    """The times with which the incarnation begins. The coordinator copies them into the member record."""
+    """With `lease_ms`, the incarnation's initial timings. The coordinator copies them into the member record."""
     software: Software = Software()
     """The software that the node runs now. The coordinator admits only nodes with compatible software (behaviours 02
     §2.1)."""

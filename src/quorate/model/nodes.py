@@ -1,6 +1,6 @@
-"""Defines the specifications and intents of nodes and of the cluster (design §5, behaviours 05 §1 and §2).
+"""Specs and intents of nodes and of the cluster (design §5, behaviours 05 §1 and §2).
 
-`model.common_properties` describes the fields that people can set.
+`model.common_properties` describes the settable fields.
 """
 
 from __future__ import annotations
@@ -26,16 +26,15 @@ class NodeSpec(Value, frozen=True, kw_only=True):
     this value."""
     votes: int = 1
     vote_pending: bool = False
-    """True while the node becomes a voter of the cluster database. During this time, every majority must be valid with
-    and without this vote (rule 4)."""
+    """True while the node is becoming an etcd voter. Meanwhile every majority must hold with and without this vote
+    (rule 4)."""
     weight: int = 1
     description: str = ""
     site: str = ""
     fault_domain: tuple[str, ...] = ()
     labels: tuple[str, ...] = ()
     capacity: dict[str, int] = {}
-    """The amounts that groups can demand of the node, by name. If a name is missing here, the node offers nothing of
-    it."""
+    """The capacity that the node offers to groups, by name. A missing name means 0."""
     api_port: int = 7400
     heartbeat_port: int = 7401
     client_port: int = 7402
@@ -43,12 +42,12 @@ class NodeSpec(Value, frozen=True, kw_only=True):
 
     @property
     def client_url(self) -> str:
-        """Return the URL at which clients reach this node's member of the database."""
+        """Return the client URL of this node's etcd member."""
         return f"https://{self.fabric_address}:{self.client_port}"
 
     @property
     def peer_url(self) -> str:
-        """Return the URL at which the other members of the database reach this node's member."""
+        """Return the peer URL of this node's etcd member."""
         return f"https://{self.fabric_address}:{self.peer_port}"
 
     @property
@@ -63,7 +62,7 @@ class NodeSpec(Value, frozen=True, kw_only=True):
 
 
 class Eviction(Value, frozen=True, kw_only=True):
-    """A request to remove a node from the cluster for good."""
+    """A request to remove a node from the cluster permanently."""
 
     id: str
     author: str = ""
@@ -84,25 +83,23 @@ class EvictedNode(Value, frozen=True, kw_only=True):
     author: str = ""
     reason: str = ""
     public_key: str = ""
-    """The SHA-256 of the node's public key. Other nodes identify the evicted machine by this value when the machine
-    asks for the shared keys."""
+    """SHA-256 of the node's public key, which identifies the evicted machine if it requests the shared keys."""
     peer: str = ""
-    """The address at which the other members reached the node's member. If an unknown member is found at this address
-    later, it is removed, too."""
+    """The peer address of the node's etcd member. An unknown member that appears there later is removed too."""
 
 
 class UpgradeRequest(Value, frozen=True, kw_only=True):
-    """A request to replace the programs of a node while its groups run on."""
+    """A request to upgrade a node's software in place, while its groups keep running."""
 
     id: str
     incarnation: str
-    """The incarnation of the node that was asked. A node that starts anew has the installed version anyway."""
+    """The incarnation that the request applies to. A restarted node runs the installed version anyway."""
     turn: int = 0
-    """The revision of the database on which the request was decided. A later request has a higher one."""
+    """The store revision at which the request was decided. It orders the requests."""
 
 
 class NodeIntent(Value, frozen=True, kw_only=True):
-    """The requests of administrators for a node."""
+    """What administrators have requested for a node."""
 
     paused: bool = False
     drain: str = ""
@@ -114,28 +111,27 @@ class NodeIntent(Value, frozen=True, kw_only=True):
     restarting: bool = False
     """True if the node must start again after this stop."""
     rebuild: str = ""
-    """The id of the request to rebuild the node's member of the cluster database. The node clears this value after it
-    has archived the folder of the old member."""
+    """ID of the request to rebuild the node's etcd member. The node clears it after archiving the old data
+    directory."""
     upgrade: UpgradeRequest | None = None
-    """The newest request to continue with the installed version of the programs."""
+    """The latest request to upgrade to the installed version."""
     eviction: Eviction | None = None
-    """The request to remove the node for good. First, the groups of the node move away."""
+    """The request to remove the node permanently, after its groups have moved away."""
     requested_at_s: float = 0.0
-    """The wall time of the newest request to pause, drain, stop or evict the node, in seconds. People see this time,
-    but no decision uses it."""
+    """The wall time of the latest request to pause, drain, stop or evict the node, in seconds. Informational only."""
     failback_after_drain: str = ""
-    """The id of the request that groups return to this node at once after a drain."""
+    """ID of the request for an immediate failback to this node after a drain."""
     maintenance: Maintenance | None = None
 
 
 class ClusterIntent(Value, frozen=True, kw_only=True):
-    """The requests of administrators for the whole cluster."""
+    """What administrators have requested for the whole cluster."""
 
     maintenance: Maintenance | None = None
 
 
 class Destruction(Value, frozen=True, kw_only=True):
-    """A request to destroy the cluster for good."""
+    """A request to destroy the cluster permanently."""
 
     id: str
     author: str = ""
@@ -148,20 +144,20 @@ ProfileName = Literal["default", "fast", "wide"]
 
 
 class ClusterSpec(Value, frozen=True, kw_only=True):
-    """The specification of the cluster. `common_properties.cluster` describes the properties that people can set."""
+    """The spec of the cluster. `common_properties.cluster` describes the settable properties."""
 
     name: str
     id: str
     description: str = ""
     profile: ProfileName = "default"
     settled_profile: str = ""
-    """The profile that was in force before the last change of `profile`, until the database has followed. Then it is
-    the same as `profile` (`core.member_timings`)."""
+    """The previous `profile`, until all etcd members have adopted the new one. Then both are equal
+    (`core.member_timings`)."""
     lease_ms: int = 0
     networks: dict[str, str] = {}
     """The subnet of each network between the nodes, by name. Every node must have an address in every subnet."""
     client_networks: dict[str, str] = {}
-    """The subnet of each network that was given for clients only, by name."""
+    """The subnet of each client-only network, by name."""
     default_network_role: NetworkRole = "both"
     same_subnet_delay_ms: int = 0
     same_subnet_threshold: int = 0
@@ -174,8 +170,8 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     next_node: int = 2
     """The number of the next new node. Node numbers are never used again."""
     functional_level: int = 2
-    """The newest release whose records may be written to the database. A command raises this level, and nothing lowers
-    it (behaviours 02 §2.1)."""
+    """The newest release whose records may be written to the store. It can be raised, but never lowered (behaviours
+    02 §2.1)."""
     destroyed: Destruction | None = None
     """The request to destroy the cluster. After this request, every node stops and archives its data."""
     add_evict_delay_s: int = 60

@@ -1,6 +1,6 @@
-"""Defines the record of what became of the moves that one change asked for, such as a move or a drain.
+"""The outcome of the planned moves that one change, such as a move or a drain, requested.
 
-`core.incidents.planned_moves` makes these records.
+`core.incidents.planned_moves` creates these records.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ class MovedGroup(Value, frozen=True, kw_only=True):
     why: str = ""
     """The reason why the group is not online."""
     duration_ms: int = 0
-    """The time from the order to stop until the group was online again, or had another final state."""
+    """Time from the stop order until the group was online again, or reached another final state."""
 
 
 class PlannedMoves(Value, frozen=True, kw_only=True):
-    """What became of all groups that moved because of one change."""
+    """The outcomes of all groups that moved because of one change."""
 
     revision: int
-    """The revision of the database that the change created."""
+    """The store revision that the change created."""
     groups: tuple[MovedGroup, ...]
-    """The groups that are not online come first, then those that were away for the longest time."""
+    """Groups that are not online come first, then those with the longest downtime."""
     more_groups: int = 0
     """The number of further groups, whose details are not stored."""
 

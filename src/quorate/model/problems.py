@@ -1,10 +1,8 @@
-"""Defines the problems of a request: errors that stop the request, and warnings that are only shown (design §7).
+"""Validation problems: errors that stop a request, and warnings that are only shown (design §7).
 
-A validator returns all problems that it finds, not only the first. Each problem has a code of the catalogue
-(`model.messages`). A code is a word in snake_case that never changes its meaning.
-
-A request can contain many names, or very long ones. Therefore this module shortens names and limits comparisons, so
-that every answer comes quickly.
+A validator returns all problems, not just the first. Each has a stable snake_case code from the catalogue
+(`model.messages`). A request can contain many or very long names, so names are truncated and comparisons are capped to
+keep responses fast.
 """
 
 from __future__ import annotations
@@ -21,13 +19,13 @@ from quorate.model.shown_text import counted
 T = TypeVar("T")
 
 MAX_PROBLEMS: Final = 10
-"""The largest number of problems of one kind in one answer."""
+"""Maximum number of problems of one kind in a response."""
 MAX_NAME_LENGTH: Final = 64
-"""The largest number of characters of a name that are shown or compared."""
+"""Maximum number of characters of a name that are shown or compared."""
 MAX_COMPARED_NAMES: Final = 200
-"""The largest number of names that are compared with an unknown name. This only counts their letters."""
+"""Maximum number of candidates for a suggestion that get the cheap comparison (`quick_ratio`)."""
 MAX_ALIGNED_NAMES: Final = 8
-"""In how many of these names the order of the letters is compared, too. That can take milliseconds for each name."""
+"""Maximum number of those that get the full comparison, which can take milliseconds each."""
 
 
 class Severity(enum.Enum):
@@ -38,11 +36,10 @@ class Severity(enum.Enum):
 
 
 class Problem(Value, frozen=True, kw_only=True):
-    """One problem.
+    """An error or warning about a request.
 
-    `what` is a plain sentence that describes the problem. `where` is a dotted path to the wrong value, and empty if the
-    whole request is wrong. `remedy` says what to do. `override` is the name of the option that turns the error into a
-    warning, if that is safe.
+    `what` describes it in a sentence. `where` is the dotted path of the invalid value, or empty for the whole request.
+    `remedy` says what to do. `override` names the option that downgrades the error to a warning, if that is safe.
     """
 
     code: str
@@ -56,8 +53,8 @@ class Problem(Value, frozen=True, kw_only=True):
 def error(code: str, *, where: str = "", override: str | None = None, similar: str = "", **values: object) -> Problem:
     """Return a problem that stops the request.
 
-    The catalogue has the text and the remedy of the code, and `values` fill the gaps in them. If `similar` is given,
-    the remedy proposes this name instead.
+    `values` fill the placeholders in the catalogue's text and remedy for `code`. With `similar`, the remedy suggests
+    that name instead.
     """
     return _problem(Severity.ERROR, code, where, override, similar, values)
 
@@ -88,12 +85,12 @@ def quoted(name: str) -> str:
 
 
 def similar_name(name: str, known: Iterable[str]) -> str:
-    """Return the known name that is most similar to an unknown one, or an empty text if none is similar.
+    """Return the closest known name for a "did you mean" suggestion, or "".
 
-    If there are many known names, only those with a similar beginning, end and length are compared. The common
-    beginning of names such as `ocf:heartbeat:redis` and `ocf:heartbeat:nginx` does not make them similar.
+    Of many known names, only those with a similar start, end and length are compared. A shared prefix, as in
+    `ocf:heartbeat:redis` and `ocf:heartbeat:nginx`, does not count as similarity.
     """
-    import difflib  # only a wrong name needs it
+    import difflib  # only needed for an unknown name
 
     if len(name) > MAX_NAME_LENGTH:
         return ""
@@ -118,7 +115,7 @@ def similar_name(name: str, known: Iterable[str]) -> str:
 
 
 def limited_problems(found: Sequence[T], problem: Callable[[T], Problem], most: int = MAX_PROBLEMS) -> list[Problem]:
-    """Return the problems for the first entries of `found`. If `found` has more, one more problem tells how many."""
+    """Return problems for the first `most` entries of `found`, plus one that counts the rest."""
     problems = [problem(each) for each in found[:most]]
     if len(found) > most:
         problems.append(error("more_problems", more=counted(len(found) - most, "more problem")))

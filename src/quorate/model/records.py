@@ -1,4 +1,4 @@
-"""Defines the values with which the cluster database is read and changed."""
+"""Values for reading, writing and watching the cluster database."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from quorate.model.base import LocalValue
 
 
 class Position(LocalValue, order=True):
-    """A point in the history of the database, compared as (generation, revision) (design §4 rule 9).
+    """A point in the store's history, ordered by (generation, revision) (design §4 rule 9).
 
-    A restore or a new forming of the database raises `generation`. `revision` is the database's own counter.
+    `generation` increases when the store is restored or re-formed. `revision` is etcd's own counter.
     """
 
     generation: int
@@ -18,11 +18,7 @@ class Position(LocalValue, order=True):
 
 
 class KeyValue(LocalValue):
-    """One key as it is stored.
-
-    `create_revision` and `mod_revision` are the revisions of the database at which the key was created and last
-    written.
-    """
+    """A stored key and value, with the revisions at which it was created and last modified."""
 
     key: str
     value: bytes
@@ -54,19 +50,16 @@ Guard = Absent | Unchanged | Equals
 
 
 class Revised(Protocol):
-    """A record that was read from the database, with the revision that wrote it."""
+    """A record read from the store, with its modification revision."""
 
     @property
     def revision(self) -> int:
-        """Return the revision of the database that wrote the record."""
+        """Return the revision at which the record was last written."""
         ...
 
 
 def guard(key: str, known: Revised | None) -> Guard:
-    """Return the guard which requires that a key has not changed since its record `known` was read.
-
-    None means that the key did not exist.
-    """
+    """Return a guard that a key is unchanged since `known` was read. None means that it did not exist."""
     return Absent(key) if known is None else Unchanged(key, known.revision)
 
 
@@ -87,7 +80,7 @@ Write = Put | Delete
 
 
 class Snapshot(LocalValue):
-    """The answer to a read: all requested keys that exist, as of one `position`."""
+    """The result of a read: all requested keys that exist, as of one `position`."""
 
     position: Position
     items: tuple[KeyValue, ...]
@@ -98,10 +91,10 @@ class Snapshot(LocalValue):
 
 
 class Committed(LocalValue):
-    """The answer to a guarded transaction.
+    """The result of a guarded transaction.
 
-    `succeeded` is true if all guards were met, so that the writes were made. If not, `current` contains the guarded
-    keys that exist, as of `position`.
+    `succeeded` is true if all guards held and the writes were applied. Otherwise `current` has the guarded keys that
+    exist, as of `position`.
     """
 
     position: Position

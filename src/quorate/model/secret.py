@@ -1,4 +1,4 @@
-"""Defines how the database stores a secret value, which only the nodes of the cluster can read (decision 0146)."""
+"""The stored form of a secret, which only the cluster's nodes can decrypt (decision 0146)."""
 
 from __future__ import annotations
 
@@ -21,24 +21,15 @@ class Secret(Value, frozen=True, kw_only=True):
 
 
 def resource_binding(resource: str, name: str) -> str:
-    """Return the text that binds an encrypted value to this property of a resource.
-
-    It cannot be decrypted for any other one.
-    """
-    return f"resource/{resource.partition('@')[0]}/{name}"  # all copies of a resource have its secrets
+    """Return the associated data that binds a ciphertext to this property of a resource."""
+    return f"resource/{resource.partition('@')[0]}/{name}"  # all instances of a resource share its secrets
 
 
 def fence_binding(device: str, name: str) -> str:
-    """Return the text that binds an encrypted value to this parameter of a fence device.
-
-    It cannot be decrypted for any other one.
-    """
+    """Return the associated data that binds a ciphertext to this parameter of a fence device."""
     return f"fence_device/{device.casefold()}/{name}"
 
 
 def alert_binding(receiver: str, name: str) -> str:
-    """Return the text that binds an encrypted value to this secret of a receiver of alerts.
-
-    It cannot be decrypted for any other one.
-    """
+    """Return the associated data that binds a ciphertext to this secret of an alert receiver."""
     return f"alert_receiver/{receiver.casefold()}/{name}"

@@ -1,10 +1,11 @@
-"""Hide secrets in texts, and in the output of programs (decision 0227).
+"""Mask secrets in strings and in program output (decision 0227).
 
-A mask protects against programs that print a secret by mistake. A program that wants to reveal its secret can do so.
-Only complete secrets are hidden. If a beginning were hidden, a client that gets text into a log could guess a secret
-letter by letter. So a text is masked first and shortened afterwards, or it is cut only between lines.
+This protects against programs that print a secret by mistake, not on purpose.
 
-The process helper loads this module, so this module uses only Python's standard library.
+Only complete secrets are masked. If prefixes were, a client that can get text into a log could guess a secret letter by
+letter. So text is masked before it is truncated, or is cut only between lines.
+
+Standard library only: the process helper loads this module.
 """
 
 from __future__ import annotations
@@ -18,14 +19,13 @@ from typing import Final
 
 HIDDEN: Final = b"***"
 LONG_BYTES: Final = 4
-"""Secrets of this length are hidden wherever they occur.
+"""Minimum length of secrets that are masked wherever they occur.
 
-Shorter ones are hidden only as whole words, and one character never. Otherwise the gaps would reveal the secret.
-"""
+Shorter ones are masked only as whole words, and single characters never, because the gaps would reveal them."""
 
 
 class SecretMask:
-    """Replaces some secrets by `***`, also in the forms that they have in URLs, JSON, shells and base64."""
+    """Replaces secrets with `***`, including their URL, JSON, shell and base64 encodings."""
 
     def __init__(self, parts: Iterable[str] = ()) -> None:
         """`parts` come from `secret_rule.secret_parts`. Each of them has only one line."""
@@ -34,22 +34,22 @@ class SecretMask:
         self._longest = max(map(len, self._forms), default=0)
 
     def hide(self, text: str) -> str:
-        """Return the text without the secrets."""
+        """Return the text with all secrets masked."""
         if not self._forms or not text:
             return text
         return MaskedStream(self).feed(text.encode(errors="replace"), is_last=True).decode(errors="replace")
 
     def hide_and_shorten(self, text: str, limit: int) -> str:
-        """Return the beginning of the text without the secrets, with at most `limit` characters."""
+        """Mask the secrets, then truncate the text to `limit` characters."""
         hidden = self.hide(text)
         return hidden if len(hidden) <= limit else hidden[: limit - 1] + "…"
 
     def open_end(self, data: bytes) -> int:
-        """Return how many bytes at the end of the data could be the beginning of a secret."""
+        """Return the length of the longest suffix of the data that could be a prefix of a secret."""
         return _longest_beginning(data[max(data.rfind(b"\n") + 1, len(data) - self._longest) :], self._forms)
 
     def places(self, data: bytes) -> list[tuple[int, int]]:
-        """Return where each secret in the data begins and ends, in order. Secrets can overlap."""
+        """Return the sorted start and end offsets of all secrets in the data. They can overlap."""
         found = []
         for form in self._forms:
             begin = data.find(form)
@@ -63,23 +63,23 @@ class SecretMask:
 
 
 class MaskedStream:
-    """Hides secrets in data that arrive in pieces. A secret can begin in one piece and end in another."""
+    """Masks secrets in a stream, even if they span chunks."""
 
     def __init__(self, mask: SecretMask) -> None:
         self._mask = mask
         self._kept = b""
         self._passed = 0
-        """How many of the kept bytes were passed on or hidden already. They are kept to find overlapping secrets."""
+        """Number of buffered bytes that were already emitted or masked. They are kept to find overlapping secrets."""
 
     def feed(self, data: bytes, *, is_last: bool = False) -> bytes:
-        """Return the data without secrets. An end that could begin a secret is held back until the next call."""
+        """Mask a chunk. A suffix that could start a secret is held back until the next call."""
         data, at, pieces = self._kept + data, self._passed, list[bytes]()
         until = len(data) if is_last else len(data) - self._mask.open_end(data)
         for begin, end in self._mask.places(data):
             if begin >= until:
                 break
             if begin == 0 and self._passed:
-                continue  # the last call has judged this place, and knew what stood before it
+                continue  # the previous call handled this match, with its left context
             if begin >= at:
                 pieces += (data[at:begin], HIDDEN)
             at = max(at, end)
@@ -90,9 +90,9 @@ class MaskedStream:
 
 
 def complete_lines(data: bytes, limit: int, *, keeps_end: bool = False) -> str:
-    """Return output of which at most `limit` bytes were read, without the line that this limit has divided.
+    """Decode output that was read up to `limit` bytes, and drop the line that the limit cut.
 
-    That line can have a piece of a secret. With `keeps_end`, the data are the end of the output.
+    That line could contain part of a secret. With `keeps_end`, the data are the tail of the output.
     """
     if len(data) < limit:
         return data.decode(errors="replace")
@@ -101,7 +101,7 @@ def complete_lines(data: bytes, limit: int, *, keeps_end: bool = False) -> str:
 
 
 def _longest_beginning(data: bytes, forms: Sequence[bytes]) -> int:
-    """Return the length of the longest end of the data with which one of the sorted forms begins."""
+    """Return the length of the longest suffix of the data that is a prefix of one of the sorted forms."""
     for at in range(len(data)):
         end = data[at:]
         place = bisect_left(forms, end)
@@ -111,7 +111,7 @@ def _longest_beginning(data: bytes, forms: Sequence[bytes]) -> int:
 
 
 def _forms(part: str) -> Iterator[bytes]:
-    """Yield the usual ways in which programs write a text."""
+    """Yield the common encodings of a string."""
     in_shells = (part.replace("'", "'\\''"), part.replace("'", "'\"'\"'"))
     spaced = (" ".join(part.split()), "".join(part.split()))
     for text in (part, *in_shells, *spaced, repr(part)[1:-1], json.dumps(part)[1:-1]):
@@ -122,7 +122,7 @@ def _forms(part: str) -> Iterator[bytes]:
         yield from (quoted, quoted.replace(b"%20", b"+"))
     decoded = re.sub(rb"%([0-9A-Fa-f]{2})", lambda found: binascii.a2b_hex(found[1]), plain)
     yield decoded.partition(b"\n")[0]
-    # In base64, the letters of a text depend on how many bytes stand before it, as the user does in a header of HTTP.
+    # The base64 encoding depends on the offset modulo 3, as with the password in HTTP basic authentication.
     for before in range(3 if len(plain) >= LONG_BYTES else 0):
         letters = binascii.b2a_base64(bytes(before) + plain, newline=False)
         own = letters[(before * 8 + 5) // 6 : (before + len(plain)) * 8 // 6]

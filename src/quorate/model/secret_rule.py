@@ -1,6 +1,6 @@
-"""The one rule for what is secret: which names, and which parts of a value (decision 0227).
+"""The heuristic for which names, and which parts of a value, are secret (decision 0227).
 
-The rule guesses from names. An administrator extends it for one object, by giving a value with `--secret-file`.
+An administrator can make any other value secret for one object with `--secret-file`.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ _SECRET_NAME: Final = re.compile(
     r"|((?<!by)pass|phrase|pwd|token|key(_?id)?|community|credentials?|(?<![a-z])(auth|kg|pin|pw|sas|sig))[0-9]*$"
 )
 _ABOUT_A_SECRET: Final = re.compile(r"(file|path|dir|folder|script|command|ssl_key|encryption|method|timeout|empty)$")
-"""The ends of names whose values say where a secret is, or how it is used."""
+"""Suffixes of names whose values say where a secret is or how it is used, and are not secret themselves."""
 _ASSIGNMENT: Final = re.compile(r"""(?<![\w-])([\w-]{1,80})=(?=("[^"]{1,999}"|'[^']{1,999}'|[^\s,;&"']{1,999}))""")
 _URL_PASSWORD: Final = re.compile(r"://[^\s/:@]*:([^\s/]{1,999})@")
 _AFTER_USER: Final = re.compile(r"[^%]+%(?!20|40|5[Cc])(.+)")
@@ -46,16 +46,16 @@ def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
 
 
 def secret_parts(value: object, *, has_names: bool = False) -> list[str]:
-    """Return the texts of a secret value that must never be shown, because programs print them alone.
+    """Return the substrings of a secret value that must be masked, because programs print them separately.
 
-    With `has_names`, each entry is NAME=value, and its name is not secret. Further parts are each line, a password
-    inside the value, and the path of a URL, which is the password of many webhooks.
+    These are each line, embedded passwords, and the path of a URL, which authenticates many webhooks. With `has_names`,
+    each entry is NAME=value, and the name is not secret.
     """
     entries = value if isinstance(value, list | tuple) else () if value is None else (value,)
     parts: list[str] = []
     for entry in map(str, entries):
         text = entry.partition("=")[2] if has_names else entry
-        if len(text) == 1:  # one character is hidden only together with its name
+        if len(text) == 1:  # a single character is masked only together with its name
             text = entry
         parts += (line.strip() for line in text.splitlines())
         parts += (inner for _, inner in secrets_in_text(text))

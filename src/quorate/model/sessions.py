@@ -1,7 +1,6 @@
-"""Defines the passwords and sessions of people who use the console.
+"""Passwords and sessions of console users.
 
-The database never has a password or the text of a session, but only hashes of them. So nobody can sign in with what a
-backup or an evicted node knows.
+The store has only hashes of passwords and session keys, so a backup or an evicted node gives nobody a way to sign in.
 """
 
 from __future__ import annotations
@@ -12,15 +11,15 @@ from quorate.model.base import Value
 from quorate.model.users import RoleName
 
 SESSION_S: Final = 12 * 3600.0
-"""How long a session lasts at most."""
+"""Maximum lifetime of a session."""
 IDLE_S: Final = 1800.0
-"""How long a session of an administrator lasts without a request."""
+"""Idle timeout of an administrator's session."""
 LINK_S: Final = 60.0
-"""How long a link that signs in works."""
+"""Lifetime of a sign-in link."""
 
 
 class Password(Value, frozen=True, kw_only=True):
-    """The password of a person."""
+    """A user's password record."""
 
     name: str
     role: RoleName
@@ -31,21 +30,21 @@ class Password(Value, frozen=True, kw_only=True):
 
 
 class SignedIn(Value, frozen=True, kw_only=True):
-    """A session in which a person uses the console. Its key in the database is the hash of the session's text."""
+    """A console session, stored under the hash of its session key."""
 
     name: str
     role: RoleName
     began_s: float
     until_s: float
-    """When the session ends. Each use extends the session of an administrator."""
+    """When the session expires. Each request extends an administrator's session."""
     source: str = ""
-    """The address from which the person signed in."""
+    """The address from which the user signed in."""
     credential: str = ""
-    """The password, certificate or node that gave access. The session counts only as long as this does."""
+    """The password, certificate or node that granted access. The session is valid only as long as that is."""
 
 
 class SignInLink(Value, frozen=True, kw_only=True):
-    """A code that signs in once, without a password."""
+    """A one-time code for signing in without a password."""
 
     name: str
     role: RoleName

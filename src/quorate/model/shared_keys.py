@@ -1,8 +1,7 @@
-"""Defines the keys that all nodes of a cluster share, and the steps of their replacement (decision 0151).
+"""The keys that all nodes share, and the steps of their rotation (decision 0151).
 
-Every node has the keys of both certificate authorities and the heartbeat key. An evicted node still has these shared
-keys. Therefore the cluster replaces them after an eviction. Private keys are sent between nodes only, and the database
-contains only the progress of the replacement.
+Every node has the keys of both CAs and the heartbeat key. An evicted node still has them, so the cluster rotates them
+after an eviction. Private keys travel only between nodes; the store has only the progress of the rotation.
 """
 
 from __future__ import annotations
@@ -13,40 +12,38 @@ from quorate.model.base import Value, replace
 
 _CERTIFICATE_END: Final = "-----END CERTIFICATE-----\n"
 KeyStep = Literal["accept", "send", "refuse", "done"]
-"""The steps in which the cluster replaces the shared keys. After the last step, the replacement is `done`.
+"""The steps of a key rotation, after which it is `done`.
 
 - `accept`: every node accepts the new keys besides the old ones.
 - `send`: every node uses the new keys.
-- `refuse`: no node accepts the old keys any more.
-"""
+- `refuse`: no node accepts the old keys any more."""
 
 KEY_STEPS: Final[tuple[KeyStep, ...]] = ("accept", "send", "refuse", "done")
 
 
 def certificates(bundle: str) -> list[str]:
-    """Return each certificate of a PEM file separately."""
+    """Split a PEM bundle into its certificates."""
     return [f"{part.strip()}\n{_CERTIFICATE_END}" for part in bundle.split(_CERTIFICATE_END) if part.strip()]
 
 
 class KeyChange(Value, frozen=True, kw_only=True):
-    """The newest replacement of the shared keys."""
+    """The latest rotation of the shared keys."""
 
     number: int
-    """The number of the replacement, which rises each time. Nodes store this number with the keys."""
+    """The rotation's sequence number, which nodes store with the keys."""
     step: KeyStep = "accept"
     node_in_turn: int | None = None
-    """The node that carries out the step now. Only one node at a time carries out a step, because its member of the
-    database must restart."""
+    """The node that is executing the step. Nodes take turns, because each must restart its etcd member."""
 
 
 class KeyFact(Value, frozen=True, kw_only=True):
-    """The progress of one node: it has carried out `step` of replacement `number`."""
+    """One node's progress: it has completed `step` of rotation `number`."""
 
     number: int
     step: KeyStep
 
     def has_taken(self, change: KeyChange) -> bool:
-        """Return True if the node has carried out the present step of this replacement."""
+        """Return True if the node has completed the current step of this rotation."""
         return (self.number, KEY_STEPS.index(self.step)) >= (change.number, KEY_STEPS.index(change.step))
 
 
@@ -64,9 +61,9 @@ class SharedKeys(Value, frozen=True, kw_only=True):
 
 
 class NodeKeys(Value, frozen=True, kw_only=True):
-    """The shared keys of one node, for another node that lacks them.
+    """One node's shared keys, as sent to a node that lacks them.
 
-    The first certificate of each authority signs new certificates, and the others are still accepted. Heartbeats are
+    The first certificate of each CA bundle signs new certificates, and the others are still trusted. Heartbeats are
     sent with the first key in `heartbeat_keys`. New secrets are encrypted with the last key in `secret_keys`.
     """
 
@@ -82,7 +79,7 @@ class NodeKeys(Value, frozen=True, kw_only=True):
 
 
 def next_replacement(last: KeyChange | None) -> KeyChange:
-    """Return the record that starts a new replacement. An earlier replacement that has not ended is given up."""
+    """Return the record that starts a new rotation. An unfinished one is abandoned."""
     return (
         KeyChange(number=2) if last is None else replace(last, number=last.number + 1, step="accept", node_in_turn=None)
     )

@@ -1,9 +1,8 @@
-"""Defines the records of networks and network interfaces (behaviours 01 §5, behaviours 05 §6 and §7).
+"""Records of networks and network interfaces (behaviours 01 §5, behaviours 05 §6 and §7).
 
-A network is a subnet that nodes share. A network can also have one subnet for IPv4 and one for IPv6 on the same network
-cards. A network interface is the connection of one node to one network. An interface has no record of its own: its
-state is derived from the facts of the node (`core.network.network_state`). `model.common_properties` describes the
-fields that people can set.
+A network is a subnet that nodes share, or an IPv4 and an IPv6 subnet on the same NICs. A network interface is one
+node's connection to one network. It has no record of its own: its state is derived from the node's status records
+(`core.network.network_state`). `model.common_properties` describes the settable fields.
 """
 
 from __future__ import annotations
@@ -91,7 +90,8 @@ class PathsFact(Value, frozen=True, kw_only=True):
     incarnation: str
     heard: dict[str, tuple[int, ...]] = {}
     missed: tuple[str, ...] = ()
-    """The incarnations of the nodes that some row of `heard` lacks. The report says nothing against a later one."""
+    """Incarnations of the nodes that are missing from some entry of `heard`. The report does not apply to later
+    ones."""
     blocked: dict[str, tuple[int, ...]] = {}
     """Nodes whose heartbeats arrive on the network, although they do not receive the heartbeats of this node."""
     loses_large_packets: dict[str, tuple[int, ...]] = {}

@@ -1,4 +1,4 @@
-"""Defines the records of the certificates with which people use the cluster (design §8)."""
+"""Records of users' client certificates (design §8)."""
 
 from __future__ import annotations
 
@@ -15,10 +15,7 @@ MIN_RENEWABLE_DAYS: Final = 120
 
 
 class UserCertificate(Value, frozen=True, kw_only=True):
-    """The record of a certificate with which a person can use the API.
-
-    Without this record, the certificate is not accepted.
-    """
+    """The record of a user's API certificate. Without it, the certificate is not accepted."""
 
     name: str
     role: RoleName
@@ -28,7 +25,7 @@ class UserCertificate(Value, frozen=True, kw_only=True):
     days: int = DEFAULT_DAYS
     """How long the certificate is valid after a renewal."""
     author: str = ""
-    """The name of the person who issued the certificate."""
+    """The name of the user who issued the certificate."""
 
     @property
     def is_renewable(self) -> bool:

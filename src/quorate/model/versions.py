@@ -1,8 +1,8 @@
-"""Defines the release of this software, and the oldest release with which it works (behaviours 02 §2.1, decision 0043).
+"""This software's release number, and the oldest compatible one (behaviours 02 §2.1, decision 0043).
 
-The release rises by one if records or datagrams change so that an older release would misread them. `VERSION` is only
-shown to people. The functional level of a cluster is the release whose records it may contain.
-`core.membership.versions` compares the releases of nodes.
+The release is incremented when records or datagrams change so that an older release would misread them. `VERSION` is
+for display only. A cluster's functional level is the release whose records it may contain. `core.membership.versions`
+compares the releases of nodes.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ class Software(Value, frozen=True, kw_only=True):
     installed_version: str = ""
     """The version that was installed on the machine after the node had started. Empty if the node runs this version."""
     can_restart: bool = False
-    """True if the node can restart itself, because something starts it again when it ends with `RESTART_STATUS`."""
+    """True if the node can restart itself, because a supervisor restarts it when it exits with `RESTART_STATUS`."""
     cannot_suspend: str = ""
-    """Why the node ends all its groups when its lease expires; empty if it can suspend them."""
+    """Why the node kills all its groups when its lease expires. Empty if it can suspend them."""
     upgrade: str = ""
     """The id of the last request to upgrade this node that has a result."""
     upgrade_problem: str = ""
-    """Why the node kept its version then. Empty if the upgrade succeeded."""
+    """Why that upgrade failed. Empty if it succeeded."""
     etcd: EtcdReport = EtcdReport()
 
 

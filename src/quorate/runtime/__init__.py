@@ -1,5 +1,5 @@
-"""The one way to ask the time, and to run a task, a thread, a child program or an HTTP client (docs/decisions/0220).
+"""The only wrappers for clocks, tasks, threads, subprocesses and HTTP clients (docs/decisions/0220).
 
-It also has the format of netlink, which both adapters and resource types need.
-This package imports nothing else of Quorate, and this file imports nothing, because the sentinel loads the clock.
+It also has the netlink encoding, which adapters and resource types both need. This package imports nothing else from
+Quorate, and this file imports nothing, because the sentinel loads the clock.
 """

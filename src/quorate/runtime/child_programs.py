@@ -1,6 +1,6 @@
-"""Run a child program, always with a limit of time and of output (docs/decisions/0221).
+"""Run subprocesses, always with a timeout and an output limit (docs/decisions/0221).
 
-asyncio is imported late, because `quorate node run` starts a program and should not wait for this library.
+asyncio is imported lazily, so that `quorate node run` can start a program without loading it.
 """
 
 from __future__ import annotations
@@ -27,51 +27,51 @@ if TYPE_CHECKING:
 
 MOST_BYTES: Final = 1_000_000
 DEATH_LIMIT_S: Final = 1.0
-"""The longest wait for a killed process. A process that waits for a disk in the kernel cannot die."""
+"""Seconds to wait for a killed process, which cannot die while in uninterruptible disk sleep."""
 _STEP_S: Final = 0.1
 _ERRORS: Final = {"apart": subprocess.PIPE, "in output": subprocess.STDOUT, "dropped": subprocess.DEVNULL}
 
 
 @dataclass(frozen=True)
 class Ended:
-    """How a program ended. `status` is negative after a signal, and None if the program was killed at a limit."""
+    """The result of a subprocess. `status` is negative for a signal, and None if it was killed at a limit."""
 
     status: int | None
     output: bytes
     errors: bytes
     words: str
-    """The same for people, such as "ended with status 1" or "did not end within 5 s"."""
+    """A human-readable summary, such as "ended with status 1" or "did not end within 5 s"."""
 
 
 @dataclass(frozen=True)
 class ChildProgram:
-    """One run of a program in a session of its own. Its process group is killed at the end, and on cancellation."""
+    """A subprocess to run in its own session. Its process group is killed afterwards, and on cancellation."""
 
     words: Sequence[str]
     _: KW_ONLY
     limit_s: float
     most_bytes: int = MOST_BYTES
-    """The program is killed if it prints more, to its output or to its error output."""
+    """Maximum size of stdout and of stderr. The program is killed if it prints more."""
     keeps_end: bool = False
-    """Let a program that prints more run on, and keep the last `most_bytes`."""
+    """If set, keep the last `most_bytes` of excess output instead of killing the program."""
     input: bytes = b""
     errors: Literal["apart", "in output", "dropped"] = "apart"
     environment: Mapping[str, str] = field(default_factory=tool_environment)
     is_urgent: bool = False
-    """Keep the priority and the cgroup of the service, because a failover can wait for this program."""
+    """Keep the daemon's priority and cgroup, because a failover may be waiting for this program."""
     folder: str | None = None
     user: pwd.struct_passwd | None = None
     """Run as this user, with its primary group only. Without root, the user does not change."""
     descriptors: tuple[int, ...] = ()
     linger_s: float = _STEP_S
-    """How long the children of an ended program may keep its output open."""
+    """Seconds that children may keep the output open after the program has exited."""
     leaves_children: bool = False
-    """Do not kill the children of a program that has ended by itself. They can be servers, as those of `mount`."""
+    """Do not kill the children after a normal exit. They may be daemons, like those that `mount` starts."""
     must_die: bool = False
-    """Wait for a killed program without a limit, because it is not safe to go on before it has gone."""
+    """Wait indefinitely for a killed program, because it is unsafe to continue before it is gone."""
 
     async def run(self) -> Ended:
-        """Run the program until it ends or reaches a limit. Raises OSError if it cannot start."""
+        """Run the program until it exits or hits a limit. Raises OSError if it cannot start."""
         import asyncio
 
         loop, ready = asyncio.get_running_loop(), asyncio.Event()
@@ -94,7 +94,7 @@ class ChildProgram:
         return run.result()
 
     def run_blocking(self) -> Ended:
-        """Do the same as `run`, outside the event loop. Raises Abandoned if nobody waits for this thread any more."""
+        """Like `run`, but blocking. Raises Abandoned if the task that awaits this thread is cancelled."""
         threads = sys.modules.get("quorate.runtime.threads")  # it loads asyncio; without it, no work is abandoned
         with contextlib.ExitStack() as owned:
             run = _Run(self, owned)
@@ -110,14 +110,14 @@ class ChildProgram:
 
 
 def _check_executable(name: str, environment: Mapping[str, str]) -> None:
-    """Raise the OSError of a program that cannot start. Behind a prefix, it would only be an exit status."""
+    """Raise OSError if a program cannot be executed. Behind a wrapper, that would be just an exit status."""
     if shutil.which(name, path=environment.get("PATH", os.defpath)) is None:
         number = errno.EACCES if "/" in name and os.access(name, os.F_OK) else errno.ENOENT
         raise OSError(number, os.strerror(number), name)
 
 
 class _Run:
-    """A started program. `living` and `dying` never wait: they yield how long the caller may wait for `events`."""
+    """A started subprocess. `living` and `dying` never block: they yield timeouts for polling `events`."""
 
     def __init__(self, program: ChildProgram, owned: contextlib.ExitStack) -> None:
         self._program, self._limit = program, ""
@@ -191,7 +191,7 @@ class _Run:
             yield _STEP_S
 
     def _kill(self) -> None:
-        if self._process.returncode is None:  # until the process is waited for, no other group can get its number
+        if self._process.returncode is None:  # the process group ID cannot be reused until the process is reaped
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._process.pid, signal.SIGKILL)
 
@@ -213,10 +213,10 @@ async def start_owned(
     descriptors: tuple[int, ...] = (),
     line_bytes: int = 0,
 ) -> Process:
-    """Start a program that runs until its owner calls `end_owned`, or until this process ends. Raises OSError.
+    """Start a program that runs until `end_owned` is called or this process exits. Raises OSError.
 
-    The program writes to `output`, or where this process does. With `line_bytes`, it has no terminal, and the owner
-    talks to it through pipes, in lines of at most this length.
+    It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has no terminal and is connected through
+    pipes, for lines of at most this length.
     """
     import asyncio
 
@@ -229,7 +229,7 @@ async def start_owned(
 
 
 async def end_owned(process: Process, limit_s: float) -> None:
-    """End a program of `start_owned`: with SIGTERM, and with SIGKILL after `limit_s` or on cancellation."""
+    """Stop a `start_owned` program with SIGTERM, then SIGKILL after `limit_s` or on cancellation."""
     import asyncio
 
     try:

@@ -14,7 +14,7 @@ def boot_time_s() -> float:
 
 
 def count_pauses(total_s: Callable[[], float]) -> None:
-    """Let `running_time_s` leave out the time in which this process was frozen. `total_s` returns this time."""
+    """Register `total_s`, which returns this process's total frozen time, for `running_time_s` to subtract."""
     _pauses[:] = [total_s]
 
 
@@ -24,7 +24,7 @@ def paused_s() -> float:
 
 
 def running_time_s(clock: Callable[[], float] = boot_time_s) -> float:
-    """Return the time of a clock without the time in which this process was frozen. Never compare it with a lease."""
+    """Return a clock's time minus the time that this process was frozen. Never compare it with a lease."""
     while True:
         before_s, now_s = paused_s(), clock()
         if paused_s() == before_s:

@@ -1,6 +1,6 @@
-"""Send HTTP requests straight to a node, without a library (docs/decisions/0239).
+"""A minimal HTTP/1.1 client for requests to a node (docs/decisions/0239).
 
-Every command sends such a request, and would spend much of its time on loading a library for HTTP or TLS.
+Every CLI command sends such a request, and importing an HTTP or TLS library would take much of its run time.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ if TYPE_CHECKING:
 PART_BYTES: Final = 1 << 16
 MOST_HEADERS: Final = 100
 KEEP_S: Final = 4.0
-"""How long an unused connection is used again. The server could close an older one just when a request is sent."""
+"""Maximum idle time of a reused connection. The server could close an older one just as a request is sent."""
 
 
 class _Reader(io.RawIOBase):
-    """Reads one answer from a socket, within the limits of its request."""
+    """Reads one response from a socket, within the request's timeouts."""
 
     def __init__(self, connection: socket.socket, silence_s: float, end_s: float) -> None:
         self._connection, self._silence_s, self._end_s = connection, silence_s, end_s
@@ -48,7 +48,7 @@ class _Reader(io.RawIOBase):
 
 
 class _Answer:
-    """An answer whose head has been read. All methods raise ValueError if it is damaged or cut off."""
+    """A response whose headers have been read. All methods raise ValueError if it is malformed or truncated."""
 
     def __init__(self, reader: _Reader) -> None:
         self._file = io.BufferedReader(reader)
@@ -57,7 +57,7 @@ class _Answer:
         self.leaves_connection_usable = False
 
     def parts(self) -> Iterator[bytes]:
-        """Yield the parts of the body as they arrive."""
+        """Yield the chunks of the body as they arrive."""
         if self._headers.get("transfer-encoding") == "chunked":
             while size := int(self._line(r"([0-9a-fA-F]+)(;.*)?"), 16):
                 yield from self._exactly(size)
@@ -87,7 +87,7 @@ class _Answer:
         raise ValueError("the answer has too many headers")
 
     def _line(self, form: str) -> str:
-        """Read a line that must have this form, and return the first group of the form."""
+        """Read a line that must match the regex `form`, and return its first group."""
         line = self._file.readline(PART_BYTES).decode("latin-1")
         if (found := re.fullmatch(form + r"\r\n", line)) is None:
             raise ValueError("the answer is not valid HTTP" if line else "the server has closed the connection")
@@ -104,12 +104,12 @@ class DirectHttpClient:
         self._unused: list[tuple[socket.socket, float]] = []
 
     def close(self) -> None:
-        """Close all unused connections."""
+        """Close all idle connections."""
         while self._unused:
             self._unused.pop()[0].close()
 
     def send(self, request: HttpRequest) -> HttpAnswer:
-        """Return the answer to a request. Raises NoAnswer."""
+        """Send a request and return the response. Raises NoAnswer."""
         content = bytearray()
         with self.stream(request, end_s=boot_time_s() + request.limit_s) as (status, parts):
             while wants_more(request, content) and (part := next(parts, None)) is not None:
@@ -118,7 +118,7 @@ class DirectHttpClient:
 
     @contextlib.contextmanager
     def stream(self, request: HttpRequest, end_s: float = float("inf")) -> Iterator[tuple[int, Iterator[bytes]]]:
-        """Begin an answer that has no end, and give its status and its parts. Raises NoAnswer."""
+        """Stream a response: yield its status code and an iterator of chunks. Raises NoAnswer."""
         with _failures(was_sent=False):
             connection = self._kept_connection() or self._connect(request)
         silence_s, is_kept = request.silence_s or request.limit_s, False
@@ -141,7 +141,7 @@ class DirectHttpClient:
                 connection, since_s = self._unused.pop()
                 poll = select.poll()
                 poll.register(connection, select.POLLIN)
-                if boot_time_s() < since_s + KEEP_S and not poll.poll(0):  # only its end can be read now
+                if boot_time_s() < since_s + KEEP_S and not poll.poll(0):  # readable would mean EOF
                     return connection
                 connection.close()
         return None

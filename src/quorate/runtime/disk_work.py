@@ -1,7 +1,7 @@
-"""Read and write on a disk in a separate thread, so that a disk that hangs does not block the whole process.
+"""Run disk I/O in a separate thread, so that a hung disk does not block the process.
 
-Only one piece of work runs at a time for each disk. While it hangs, all further work for this disk fails at once, so
-the number of threads does not grow. The thread is a daemon, so a process that ends does not wait for a disk that hangs.
+Each disk runs one operation at a time. While it hangs, further ones fail immediately, so threads do not pile up. It is
+a daemon thread, so a hung disk does not delay the exit of the process.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ T = TypeVar("T")
 
 
 class DiskNotResponding(Exception):
-    """The disk has not answered in time. The work may still be done later, when the disk answers again."""
+    """Raised if disk I/O times out. The operation may still complete later."""
 
 
 class DiskWork:
-    """Runs work on one disk in a separate thread. `name` is the name of the disk in error messages.
+    """Runs I/O for one disk in a separate thread. `name` identifies the disk in error messages.
 
-    If it `is_shared` by several tasks, work waits for earlier work. Otherwise a busy disk counts as not answering.
+    With `is_shared`, an operation waits for the previous one. Otherwise a busy disk counts as unresponsive.
     """
 
     def __init__(self, name: str, limit_s: float, *, is_shared: bool = False) -> None:
@@ -32,10 +32,7 @@ class DiskWork:
         self._busy: asyncio.Future[Any] | None = None
 
     async def run(self, work: Callable[[], T]) -> T:
-        """Run the function `work` in the thread, and return its result.
-
-        Raises DiskNotResponding if the disk does not answer in time, and all exceptions of `work`.
-        """
+        """Run `work` in the thread and return its result. Raises its exceptions, or DiskNotResponding."""
         while self._busy is not None and not self._busy.done():
             if not self._wait_s or not (await asyncio.wait({self._busy}, timeout=self._wait_s))[0]:
                 raise DiskNotResponding(f"{self._name} does not answer")

@@ -1,7 +1,7 @@
-"""Send HTTP requests, always with a limit of time and of size (docs/decisions/0221).
+"""HTTP clients that always enforce a timeout and a size limit (docs/decisions/0221).
 
-The clients follow no redirection, use no proxy of the environment, and never unpack an answer. The library loads
-slowly, so a process that seldom sends a request imports this module late.
+They follow no redirects, ignore proxy environment variables, and never decompress a response. httpx2 is slow to import,
+so processes that rarely send requests import this module lazily.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from quorate.runtime.tls_socket import without_leak
 importlib.import_module("httpcore2")
 
 _end_s: Final = ContextVar[float | None]("end_s", default=None)
-"""When the blocking request of this thread must end."""
+"""Deadline of this thread's blocking request."""
 
 
 class HttpClient:
-    """A client for coroutines. Call `aclose` after use.
+    """An async HTTP client. Call `aclose` after use.
 
-    `tls` is True for the authorities of the system, and False to accept any server. An unused connection is kept for
-    `keep_s`. `uds` is the path of a Unix socket that gets all requests.
+    `tls` is True to use the system's CAs, and False to skip verification. Idle connections are kept for `keep_s`. `uds`
+    is the path of a Unix socket for all requests.
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class HttpClient:
         await self._http.aclose()
 
     async def send(self, request: HttpRequest) -> HttpAnswer:
-        """Return the answer to a request. Raises NoAnswer."""
+        """Send a request and return the response. Raises NoAnswer."""
         import asyncio  # programs that use the blocking client do not load it
 
         content = bytearray()
@@ -70,7 +70,7 @@ class HttpClient:
 
     @contextlib.asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[httpx2.Response]:
-        """Begin an answer that has no end. The caller limits what it keeps of `aiter_raw`. Raises NoAnswer."""
+        """Stream a response. The caller must limit how much of `aiter_raw` it keeps. Raises NoAnswer."""
         connected = list[Any]()
 
         async def close_after_failed_handshake(event: str, details: Mapping[str, Any]) -> None:
@@ -97,7 +97,7 @@ class BlockingHttpClient:
         self._http.close()
 
     def send(self, request: HttpRequest) -> HttpAnswer:
-        """Return the answer to a request. Raises NoAnswer."""
+        """Send a request and return the response. Raises NoAnswer."""
         content, former = bytearray(), _end_s.set(boot_time_s() + request.limit_s)
         try:
             with _failures(), self._http.stream(**_options(request, _limit_reading)) as answer:
@@ -110,7 +110,7 @@ class BlockingHttpClient:
 
 
 def _limit_reading(event: str, details: Mapping[str, Any]) -> None:
-    """Let no read of a new connection wait beyond the end of its request. httpx2 limits only each single read."""
+    """Apply the request's deadline to all reads of a new connection. httpx2 times only individual reads."""
     if event.startswith("connection.") and (connection := details.get("return_value")) is not None:
         unlimited = connection.read
 

@@ -1,4 +1,4 @@
-"""An HTTP request with its limits, and its answer. All HTTP clients use these (docs/decisions/0221)."""
+"""The request and response types that all HTTP clients share (docs/decisions/0221)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ SocketOptions = tuple[tuple[int, int, int], ...]
 
 
 class NoAnswer(Exception):
-    """A request got no usable answer. If it `was_sent`, the server can have carried it out."""
+    """Raised if a request got no usable response. If it `was_sent`, the server may have executed it."""
 
     def __init__(self, why: str, *, was_sent: bool = True, is_late: bool = False) -> None:
         super().__init__(why)
@@ -18,20 +18,20 @@ class NoAnswer(Exception):
 
 @dataclass(frozen=True)
 class HttpRequest:
-    """A request, and the limits of its answer."""
+    """An HTTP request, with its timeouts and its response size limit."""
 
     method: str
     url: str
     _: KW_ONLY
     limit_s: float
-    """The limit for the whole request with its answer."""
+    """Overall timeout, including reading the response."""
     most_bytes: int
     connect_s: float | None = None
-    """A shorter limit for the TCP connection, and again for its TLS handshake."""
+    """A shorter timeout for the TCP connect, and again for the TLS handshake."""
     silence_s: float | None = None
-    """A shorter limit for each part of the answer."""
+    """A shorter timeout for each read."""
     cuts: bool = False
-    """Return the first `most_bytes` of a longer answer, instead of raising NoAnswer."""
+    """Truncate a longer response to `most_bytes`, instead of raising NoAnswer."""
     query: Mapping[str, str] | None = None
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes | None = None
@@ -41,7 +41,7 @@ class HttpRequest:
 
 @dataclass(frozen=True)
 class HttpAnswer:
-    """An answer. `certificate` is that of the server, as DER; only `HttpClient` gives it."""
+    """An HTTP response. `certificate` is the server's, in DER; only `HttpClient` sets it."""
 
     status: int
     content: bytes
@@ -49,7 +49,7 @@ class HttpAnswer:
 
 
 def wants_more(request: HttpRequest, content: bytearray) -> bool:
-    """Return True if more of the answer should be read. Raises NoAnswer if it is too large."""
+    """Return True if more of the response should be read. Raises NoAnswer if it is too large."""
     if len(content) > request.most_bytes and not request.cuts:
         raise NoAnswer(f"the answer is larger than {request.most_bytes} bytes")
     return len(content) < request.most_bytes or not request.cuts

@@ -1,9 +1,8 @@
-"""Read and write netlink messages, with which programs talk to the Linux kernel (man 7 netlink).
+"""Encode and decode netlink messages (netlink(7)).
 
-A message is a header of 16 bytes and a body. An attribute is length, kind and value, padded to four bytes. This module
-has only the parts that all netlink families share. `adapters.kernel.packet_filter_rules` and
-`adapters.kernel.interfaces` add the messages of their families. The sentinel loads this module, so this module uses
-only Python's standard library.
+A message is a 16-byte header and a body. An attribute is length, type and value, padded to four bytes. Only the parts
+common to all families are here; `adapters.kernel.packet_filter_rules` and `adapters.kernel.interfaces` add theirs.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -40,15 +39,12 @@ class Message:
 
     @property
     def error_number(self) -> int:
-        """The positive error number of an ERROR message. 0 means that the message is an acknowledgement."""
+        """The positive errno of an ERROR message, or 0 for an ACK."""
         return -int(_ERROR_NUMBER.unpack_from(self.body)[0])
 
 
 def build(kind: int, flags: int, sequence: int, body: bytes) -> bytes:
-    """Return one netlink message as bytes.
-
-    The sender's address in the message is 0, because the kernel does not need it.
-    """
+    """Encode a netlink message. The sender's port ID is 0, because the kernel does not need it."""
     return _HEADER.pack(_HEADER.size + len(body), kind, flags, sequence, 0) + body + _padding(len(body))
 
 
@@ -63,7 +59,7 @@ def nested(kind: int, *attributes: bytes) -> bytes:
 
 
 def text(kind: int, value: str) -> bytes:
-    """Return an attribute with a text, which ends with a zero byte."""
+    """Encode a NUL-terminated string attribute."""
     return attribute(kind, value.encode() + b"\0")
 
 
@@ -81,12 +77,12 @@ def parse(data: bytes) -> list[Message]:
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """Return the attributes in `data` by their kind. If a kind is repeated, its last attribute counts."""
+    """Parse attributes into a dict by type. For a repeated type, the last one wins."""
     return dict(attribute_list(data))
 
 
 def attribute_list(data: bytes) -> list[tuple[int, bytes]]:
-    """Return the attributes in `data` in their order, each with its kind."""
+    """Parse attributes into a list of (type, value), in order."""
     found: list[tuple[int, bytes]] = []
     start = 0
     while start + _ATTRIBUTE.size <= len(data):
@@ -109,7 +105,7 @@ def address_bytes(address: str) -> bytes:
 
 
 def address_text(value: bytes) -> str:
-    """Return four bytes as an IPv4 address, or sixteen as an IPv6 address in its short form (RFC 5952)."""
+    """Format four bytes as an IPv4 address, or sixteen as a compressed IPv6 address (RFC 5952)."""
     if len(value) == 4:
         return ".".join(str(byte) for byte in value)
     groups = [f"{value[at] << 8 | value[at + 1]:x}" for at in range(0, 16, 2)]

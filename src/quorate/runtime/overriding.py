@@ -1,7 +1,6 @@
-"""The decorator `override`, which needs no package at run time.
+"""A no-op `override` decorator.
 
-The standard library contains `override` only from Python 3.12 on. The package `typing_extensions` offers it for older
-versions, but a resource host should not load this package.
+`typing.override` needs Python 3.12, and a resource host should not have to load `typing_extensions`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Command lines that start the package's own programs.
+"""Command lines that start Quorate's own programs.
 
-`python -m` looks for every module in the working folder first. A user who can write there could make root run a module
-with the name of one that is needed. `-P` leaves that folder out. `-I` also ignores PYTHONPATH. The Debian
-package starts every command with `-I`, and so all processes that this command starts.
+`python -m` puts the working directory first in `sys.path`, so a user who can write there could make root import a rogue
+module. `-P` prevents that, and `-I` also ignores PYTHONPATH. The Debian package runs every command with `-I`, and their
+child processes use it too.
 """
 
 from __future__ import annotations
@@ -11,10 +11,9 @@ import sys
 from typing import Final
 
 RESTART_STATUS: Final = 6
-"""The exit status with which a node asks the program that started it to start it again.
+"""The exit status with which a node requests a restart from its supervisor.
 
-`RestartForceExitStatus` in quorate.service has the same number.
-"""
+It must match `RestartForceExitStatus` in quorate.service."""
 
 
 def python_module(name: str, *arguments: str) -> tuple[str, ...]:
@@ -23,5 +22,5 @@ def python_module(name: str, *arguments: str) -> tuple[str, ...]:
 
 
 def start_command(unit: str = "quorate", without_systemd: str = "quorate node run") -> str:
-    """Return the command that starts the node, or another service, of this machine. The package has units for this."""
+    """Return the command that starts the node or another unit: systemctl if packaged, else `without_systemd`."""
     return f"systemctl enable --now {unit}" if sys.flags.isolated else without_systemd

@@ -1,14 +1,13 @@
-"""Choose the environment, identity, priority and cgroup of child processes (decision 0277).
+"""Set the environment, user, priority and cgroup of child processes (decision 0277).
 
-A child gets only the variables that are listed here. The service and etcd have priority over resources, and the
-programs that the service starts give it up.
+A child inherits only the variables listed here. The daemon and etcd have priority over resources, and programs that the
+daemon starts drop that priority.
 
-The module uses the standard library alone, because the sentinel loads it.
+A nice value only sets a CPU share, so even a busy daemon leaves CPU time for resources. Linux compares nice values only
+within one cgroup, such as a systemd unit. Outside cgroups, it first divides CPU time between sessions (autogroup). Each
+process of a node has its own session, so the session gets the same nice value.
 
-A nice value only sets a share of the processors. So even a busy service leaves processor time to the programs of
-resources. Linux compares nice values only among the processes of one control group, such as a systemd unit. Outside of
-control groups, Linux first divides the processors between sessions (autogroup). Each process of a node has its own
-session, so the session gets the same nice value as the process.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -24,17 +23,17 @@ from quorate.runtime import proxy
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 NICE: Final = -10
-"""The nice value of the service and the database: they get about nine times the share of an ordinary process."""
+"""Nice value of the daemon and etcd: about nine times the CPU share of an ordinary process."""
 OUT_OF_MEMORY_SCORE: Final = -900
-"""The score of the service and the database: when memory is short, the kernel ends resources before them."""
+"""oom_score_adj of the daemon and etcd, so that the OOM killer picks resources first."""
 
 SYSTEM_PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
 LOCAL_PATH: Final = f"/usr/local/sbin:/usr/local/bin:{SYSTEM_PATH}"
 TOOLS_CGROUP: Final = "QUORATE_TOOLS_CGROUP"
-"""The variable in which the sentinel tells the service the cgroup for programs that are not urgent."""
+"""Environment variable in which the sentinel passes the daemon the cgroup for non-urgent programs."""
 
 _NODE_MARKS: Final = ("QUORATE_ROOT", "QUORATE_LAB*")
-"""They show to which node a process belongs, if a machine has several."""
+"""Variables that identify a process's node, if a machine runs several."""
 _FOR_QUORATE: Final = (
     *("PATH", "HOME", "TMPDIR", "TZ", "LANG", "LC_*", "LD_LIBRARY_PATH", "PYTHON*", "SSL_CERT_*", "QUORATE_*"),
     "ETCD_UNSUPPORTED_ARCH",
@@ -55,12 +54,12 @@ def fixed_environment(account: pwd.struct_passwd | None = None) -> dict[str, str
 
 
 def tool_environment() -> dict[str, str]:
-    """Return the environment of a program of the system, such as `mount`."""
+    """Return the environment of a system tool, such as `mount`."""
     return fixed_environment() | _passed_on("PATH", "TZ", *_NODE_MARKS)
 
 
 def etcd_environment() -> dict[str, str]:
-    """Return the environment of etcd. It obeys `https_proxy` and all `ETCD_*`, even one that turns fsync off."""
+    """Return a minimal environment for etcd, which obeys `https_proxy` and all `ETCD_*`, even to disable fsync."""
     return tool_environment() | _passed_on("ETCD_UNSUPPORTED_ARCH")  # etcd 3.4 needs it on arm64
 
 
@@ -75,25 +74,25 @@ def quorate_environment() -> dict[str, str]:
 
 
 def service_environment(chosen: proxy.Proxy) -> dict[str, str]:
-    """Return the environment of the service. Only the library for object stores reads the standard proxy variables."""
+    """Return the daemon's environment. Only the object store library reads the standard proxy variables."""
     standard = chosen.for_programs() or _passed_on(*proxy.STANDARD_VARIABLES)
     return _passed_on(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.for_quorate() | standard
 
 
 def use_for_object_stores(chosen: proxy.Proxy) -> None:
-    """Let a command that runs without the service reach object stores as the service does."""
+    """Export the proxy settings, so that a command without the daemon reaches object stores the same way."""
     os.environ.update(chosen.for_programs())
 
 
 def callers_environment() -> dict[str, str]:
-    """Return the whole environment, for a program that the command line runs on behalf of a person, such as `ssh`."""
+    """Return the full environment, for a program such as `ssh` that the CLI runs on the user's behalf."""
     return dict(os.environ)
 
 
 def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tuple[str, ...]:
-    """Return the words before a command that give it its cgroup, priority and identity. Each step execs the next.
+    """Return an argv prefix of exec wrappers that set a command's cgroup, priority and user.
 
-    Python code between fork and exec can deadlock in a process with threads. A move by the parent comes too late for
+    Python code between fork and exec can deadlock in a threaded process. And a move by the parent comes too late for
     the program's first children.
     """
     words: tuple[str, ...] = ()
@@ -108,10 +107,7 @@ def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tupl
 
 
 def raise_priority(process: int | None = None) -> None:
-    """Give priority to a process and to all processes that it starts. The default is this process.
-
-    If this process has no permission to raise priorities, nothing changes.
-    """
+    """Raise the priority of a process (by default this one) and its future children, if permitted."""
     _take(NICE, OUT_OF_MEMORY_SCORE, process)
 
 
@@ -136,9 +132,9 @@ def can_raise_priority() -> bool:
 
 def _take(nice: int, out_of_memory_score: int, process: int | None = None) -> None:
     folder = Path("/proc", "self" if process is None else str(process))
-    with contextlib.suppress(OSError):  # no permission, or the process has ended
-        for thread in (folder / "task").iterdir():  # each thread has a nice value of its own
+    with contextlib.suppress(OSError):  # no permission, or the process has exited
+        for thread in (folder / "task").iterdir():  # nice values are per thread
             os.setpriority(os.PRIO_PROCESS, int(thread.name), nice)
     for name, value in (("autogroup", nice), ("oom_score_adj", out_of_memory_score)):
-        with contextlib.suppress(OSError):  # no permission, or a kernel without shares for sessions
+        with contextlib.suppress(OSError):  # no permission, or a kernel without autogroup
             (folder / name).write_text(str(value))

@@ -1,6 +1,6 @@
 """The HTTP proxy for requests that leave the cluster: `proxy` and `no_proxy` in node.toml (decision 0277).
 
-The sentinel passes both on in variables of our own, which no library reads by accident.
+The sentinel passes both on in Quorate-specific variables, which no library reads by accident.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ STANDARD_VARIABLES: Final = tuple(
     case(f"{name}_proxy") for name in ("http", "https", "all", "no") for case in (str.lower, str.upper)
 )
 ALWAYS_DIRECT: Final = ("localhost", "127.0.0.1", "::1", "169.254.169.254", "fd00:ec2::254", "metadata.google.internal")
-"""This machine, and the metadata services of clouds. Through a proxy, they would describe the proxy's machine."""
+"""Localhost and cloud metadata services. Through a proxy, they would describe the proxy's machine."""
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -38,7 +38,7 @@ class Proxy:
         return {URL_VARIABLE: self.url, BYPASS_VARIABLE: self.bypass} if self.url else {}
 
     def for_programs(self) -> dict[str, str]:
-        """Return the standard variables in both cases, because programs differ in which they read."""
+        """Return the standard proxy variables in lower and upper case, because programs differ."""
         lower = {"http_proxy": self.url, "https_proxy": self.url, "no_proxy": ",".join(self._direct())}
         return lower | {name.upper(): value for name, value in lower.items()} if self.url else {}
 

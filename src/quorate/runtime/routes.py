@@ -1,4 +1,4 @@
-"""A route of the REST API or the console, in whose path a name can contain a slash: `/resources/web%2Faddress`."""
+"""A Starlette route whose path parameters can contain an encoded slash: `/resources/web%2Faddress`."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from quorate.runtime.overriding import override
 
 
 class Route(routing.Route):
-    """Splits the path before it is decoded. Starlette would take `%2F` for the end of a name."""
+    """Splits the path before decoding it. Starlette would treat `%2F` as a separator."""
 
     @override
     def matches(self, scope: Scope) -> tuple[routing.Match, Scope]:
-        """Return how well the request matches, and the names in its path."""
+        """Return the match type, and the scope with the path parameters."""
         raw = (scope.get("raw_path") or b"").partition(b"?")[0].decode("latin-1")
         if "%2f" not in raw.lower():
             return super().matches(scope)

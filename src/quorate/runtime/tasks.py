@@ -1,7 +1,7 @@
-"""Start asyncio tasks so that no error stays unnoticed, and no unimportant error ends the process.
+"""Start asyncio tasks so that no error goes unnoticed, and no minor error crashes the process.
 
-An essential task belongs to an `asyncio.TaskGroup`, and its error ends the process. All other work is supervised: its
-error is logged and remembered, and the work starts again.
+Essential tasks belong to an `asyncio.TaskGroup`, and their errors terminate the process. All others are supervised:
+their errors are logged and recorded, and they are restarted.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ T = TypeVar("T")
 
 FIRST_PAUSE_S: Final = 0.25
 LONGEST_PAUSE_S: Final = 30.0
-"""The pause before a task starts again doubles with each error that follows soon after the start, up to this length."""
+"""Maximum restart backoff. The delay doubles with each error that occurs soon after a start."""
 REMEMBERED_S: Final = 600.0
-"""For how long the last error of a task counts as a problem."""
+"""Seconds for which a task's last error is reported as a problem."""
 
 log: Final = logging.getLogger("quorate.tasks")
 _running: Final = set[asyncio.Task[Any]]()
-"""The event loop itself does not keep its tasks from the garbage collector."""
+"""Strong references to running tasks. The event loop keeps only weak ones."""
 
 
 def start_task(
@@ -47,12 +47,12 @@ def start_task(
 
 
 def start_supervised(name: str, work: Callable[[], Awaitable[object]]) -> asyncio.Task[None]:
-    """Start a task that starts again after an error, in a part that has no status in which the error could be shown."""
+    """Start a task that is restarted after an error, for a component that has no status to report it in."""
     return start_task(Supervisor().run(name, work), name)
 
 
 async def first_of(*works: Coroutine[Any, Any, T]) -> T:
-    """Return the result of the work that ends first, or raise its error. The other works have ended by then, too."""
+    """Run coroutines concurrently, and return or raise like the first to finish. Cancel and await the rest."""
     tasks = [start_task(work, "one of several", raises=Exception) for work in works]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -64,14 +64,14 @@ async def first_of(*works: Coroutine[Any, Any, T]) -> T:
 
 
 class Supervisor:
-    """Keeps the errors of work that is not essential away from the rest of the process."""
+    """Isolates the errors of non-essential tasks from the rest of the process."""
 
     def __init__(self, now_s: Callable[[], float] = boot_time_s) -> None:
         self._now_s = now_s
         self._failed: dict[str, tuple[float, str]] = {}
 
     async def run(self, name: str, work: Callable[[], Awaitable[object]]) -> None:
-        """Await `work()`. After an error, pause and call it again. Return when it has ended without an error."""
+        """Await `work()` until it returns normally, restarting it with backoff after each error."""
         pause_s = 0.0
         while True:
             began_s = self._now_s()
@@ -79,14 +79,14 @@ class Supervisor:
                 await work()
                 return
             if (task := asyncio.current_task()) is not None and task.cancelling():
-                raise asyncio.CancelledError  # the error came while the work was being cancelled, and has hidden that
+                raise asyncio.CancelledError  # an error during cancellation has masked the CancelledError
             has_worked = self._now_s() - began_s >= LONGEST_PAUSE_S
             pause_s = min(2 * pause_s, LONGEST_PAUSE_S) if pause_s and not has_worked else FIRST_PAUSE_S
             await asyncio.sleep(pause_s)
 
     @contextlib.contextmanager
     def contained(self, name: str) -> Iterator[None]:
-        """Log and remember an error in this block as an error of the task `name`, and go on after the block."""
+        """Suppress an exception in this block, and log and record it as a failure of the task `name`."""
         try:
             yield
         except Exception as error:
@@ -97,6 +97,6 @@ class Supervisor:
             self._failed[name] = self._now_s(), type(cause).__name__
 
     def failures(self) -> dict[str, str]:
-        """Return the class of the last error of each task that has failed lately. Its text could contain a secret."""
+        """Return the exception type of each recently failed task. Messages are omitted: they may contain secrets."""
         since_s = self._now_s() - REMEMBERED_S
         return {name: error for name, (at_s, error) in sorted(self._failed.items()) if at_s > since_s}

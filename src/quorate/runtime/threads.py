@@ -1,10 +1,10 @@
-"""Run blocking work in a thread, so that unimportant work never delays important work.
+"""Run blocking calls in threads, so that low-priority work never delays important work.
 
-A task belongs to a `Pool`, which limits the threads of all its tasks, and of the tasks that they start. A task without
-a pool gets a thread at once. That is right for a failover, and for a process that does only one thing.
+A task belongs to a `Pool`, which limits the threads of its tasks and their child tasks. A task without a pool gets a
+thread immediately, which suits a failover and single-purpose processes.
 
-Nothing can end a thread from outside. So work that waits calls `stop_if_abandoned`, and keeps its place in the pool
-until it has really ended. A long computation for a caller belongs in a worker process (`ports.worker`).
+Threads cannot be cancelled. So blocking code polls `stop_if_abandoned`, and keeps its pool slot until it returns. Long
+computations for a caller belong in a worker process (`ports.worker`).
 """
 
 from __future__ import annotations
@@ -24,18 +24,18 @@ P = ParamSpec("P")
 
 
 class Abandoned(BaseException):
-    """Ends work in a thread for which nobody waits any more. Like a cancellation, it is not an error of the work."""
+    """Raised in a thread whose awaiting task was cancelled. Like CancelledError, it is not a failure."""
 
 
 class Pool:
-    """Lets at most `threads` pieces of work run at a time. Each of them also needs a place in the pool `within`."""
+    """Limits concurrent threads to `threads`. Each also needs a slot in the parent pool `within`."""
 
     def __init__(self, threads: int, *, within: Pool | None = None) -> None:
         self._places = asyncio.Semaphore(threads)
         self._within = within
 
     async def take_place(self, places: contextlib.ExitStack) -> None:
-        """Wait for a free place. It is free again when `places` is closed."""
+        """Acquire a slot, which is released when `places` is closed."""
         await self._places.acquire()
         places.callback(self._places.release)
         if self._within is not None:
@@ -45,12 +45,12 @@ class Pool:
 _pool: Final = ContextVar[Pool | None]("pool", default=None)
 _abandoned: Final = ContextVar[threading.Event | None]("abandoned", default=None)
 cpu_account: Final = ContextVar[Callable[[float], None] | None]("CPU account", default=None)
-"""If a task sets this function, its event loop calls it with the CPU time of each thread of the task, in seconds."""
+"""Optional per-task callback. The event loop calls it with the CPU seconds of each of the task's threads."""
 
 
 @types.coroutine
 def charged(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
-    """Await `work`, and call `charge` with the processor time of each of its steps, in seconds."""
+    """Await `work`, and call `charge` with the CPU seconds of each of its steps."""
     step: Callable[[], object] = partial(work.send, None)
     while True:
         began_s = time.thread_time()
@@ -69,7 +69,7 @@ def charged(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Ge
 
 @contextlib.contextmanager
 def belonging_to(pool: Pool | None) -> Iterator[None]:
-    """Let the present task, and all tasks that it starts inside this block, take their threads from `pool`."""
+    """Make the current task, and tasks started in this block, take their threads from `pool`."""
     former = _pool.set(pool)
     try:
         yield
@@ -78,7 +78,7 @@ def belonging_to(pool: Pool | None) -> Iterator[None]:
 
 
 async def in_thread(work: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
-    """Run `work` in a thread of the present task's pool. Return its result, or raise its error."""
+    """Run `work` in a thread of the current task's pool. Return its result, or raise its exception."""
     abandoned = threading.Event()
     with contextlib.ExitStack() as places:
         if (pool := _pool.get()) is not None:
@@ -96,23 +96,23 @@ async def in_thread(work: Callable[P, T], /, *arguments: P.args, **named: P.kwar
 
 
 def is_in_event_loop() -> bool:
-    """Return True if an event loop stands still while this thread waits."""
+    """Return True if this thread runs an event loop, which a blocking call would stall."""
     with contextlib.suppress(RuntimeError):
         return asyncio.get_running_loop().is_running()
     return False
 
 
 def stop_if_abandoned() -> None:
-    """Raise Abandoned if this is work of `in_thread`, and its task has been cancelled."""
+    """Raise Abandoned if this thread was started by `in_thread` and its task has been cancelled."""
     if (abandoned := _abandoned.get()) is not None and abandoned.is_set():
         raise Abandoned
 
 
 def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False) -> asyncio.Future[T]:
-    """Run `work` in a new thread, outside all pools. A process that ends does not wait for a `daemon`."""
+    """Run `work` in a new thread, outside all pools. A `daemon` thread does not delay process exit."""
     loop, charge = asyncio.get_running_loop(), cpu_account.get()
     done: asyncio.Future[T] = loop.create_future()
-    done.add_done_callback(lambda _: done.cancelled() or done.exception())  # it is no fault if nobody waits any more
+    done.add_done_callback(lambda _: done.cancelled() or done.exception())  # avoid "exception was never retrieved"
 
     def carry_out() -> None:
         try:

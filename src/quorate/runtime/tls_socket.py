@@ -1,4 +1,4 @@
-"""A TLS connection of a client that is also closed if the server ends it before TLS begins."""
+"""Work around a socket leak in Python 3.11 if the server resets a connection before the TLS handshake."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class TlsSocket(ssl.SSLSocket):
 
 
 def without_leak(context: ssl.SSLContext) -> ssl.SSLContext:
-    """Let the context make its blocking connections as `TlsSocket`, and return it."""
+    """Make the context create its blocking sockets as `TlsSocket`, and return it."""
     if not issubclass(context.sslsocket_class, TlsSocket):
         context.sslsocket_class = TlsSocket
     return context

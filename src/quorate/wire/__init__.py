@@ -1,1 +1,1 @@
-"""Convert messages and files from bytes to Python values and back, without using sockets."""
+"""Wire and file formats: serialization and parsing, without sockets."""

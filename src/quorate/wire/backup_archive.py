@@ -1,15 +1,11 @@
-"""Read and write a backup as a tar archive with three files.
+"""Read and write a backup as a tar archive of three files.
 
-The archive contains `manifest.json`, `entries.jsonl` and `COMPLETE`, in this order.
+In order: `manifest.json` describes the backup and has the SHA-256 of `entries.jsonl`. `entries.jsonl` has one store key
+per line, with its value in base64. `COMPLETE` has the SHA-256 of the manifest, and marks the end.
 
-`manifest.json` describes the backup and has the SHA-256 of `entries.jsonl`. `entries.jsonl` has one key of the database
-in each line, with its value in base64. `COMPLETE` has the SHA-256 of the manifest, and shows that the archive is
-complete.
-
-The whole archive is checked before its content is returned. An archive that was cut short has no file `COMPLETE`, and
-an archive that was changed does not match a checksum. Both archives are refused with the reason (DB-07). Only archives
-of exactly this form are read: Python's module `tarfile` would also unpack sparse files, which can be larger than the
-archive.
+The whole archive is verified before its content is returned, and a truncated or modified one is rejected with the
+reason (DB-07). Only exactly this layout is read, because `tarfile` would also expand sparse files, which can be larger
+than the archive.
 """
 
 from __future__ import annotations
@@ -26,11 +22,11 @@ MANIFEST: Final = "manifest.json"
 ENTRIES: Final = "entries.jsonl"
 COMPLETE: Final = "COMPLETE"
 ENTRIES_MOST: Final = 1_000_000
-"""The most keys in one backup. A cluster with 10,000 groups has a few hundred thousand keys."""
+"""Maximum number of keys in a backup. A cluster with 10,000 groups has a few hundred thousand."""
 
 
 class _Form(Value, frozen=True, kw_only=True):
-    """The part of a manifest that is the same in every format of a backup."""
+    """The part of a manifest that is the same in every backup format."""
 
     format: int
 
@@ -41,7 +37,7 @@ def entries_digest(lines: bytes) -> str:
 
 
 def entry_lines(entries: tuple[BackupEntry, ...]) -> bytes:
-    """Return the content of `entries.jsonl` for these keys of the database."""
+    """Serialize store entries as the content of `entries.jsonl`."""
     return b"".join(encode(entry) + b"\n" for entry in entries)
 
 
@@ -62,10 +58,7 @@ def write_archive(manifest: BackupManifest, lines: bytes) -> bytes:
 
 
 def read_archive(data: bytes, where: str) -> Backup:
-    """Return the backup in an archive. Raises Damaged with the first fault.
-
-    `where` is the archive's name for messages.
-    """
+    """Parse and verify a backup archive. Raises Damaged at the first fault, naming the archive as `where`."""
     files = _files(data, where)
     mark = files.get(COMPLETE)
     if mark is None:

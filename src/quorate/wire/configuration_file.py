@@ -1,8 +1,8 @@
-"""Reads and writes configuration files, which are YAML (decision 0191).
+"""Read and write YAML configuration files (decision 0191).
 
-Only plain data is read: maps, lists, texts, numbers, true, false and null. Text without quotes keeps its meaning: `no`
-is a text, and `12:30` is no number. The reader builds no objects, and works through the file without recursion, so that
-no file can overload it. `lines` says where each value is, so that every problem can name its line.
+Only plain data are read: maps, lists, strings, numbers, booleans and null. YAML 1.1's implicit types do not apply: `no`
+is a string, and `12:30` is not a number. The reader constructs no objects and does not recurse, so no file can overload
+it. `lines` maps each value to its line, for error messages.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from quorate.model.problems import Problem, error, quoted
 from quorate.schema.configuration import Configuration
 
 MAX_DEPTH: Final = 10
-"""The largest depth of maps and lists in each other. A configuration has at most 7."""
+"""Maximum nesting depth of maps and lists. A valid configuration has at most 7."""
 MAX_VALUES: Final = 150_000
-"""The largest number of values in a file. A value counts once more for each PATH_CHARACTERS of its path."""
+"""Maximum number of values in a file. A value counts once more for each PATH_CHARACTERS of its path."""
 PATH_CHARACTERS: Final = 200
 MAX_FILE_PROBLEMS: Final = 50
 TAB: Final = "\t"
@@ -35,7 +35,7 @@ _NUMBER: Final = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})\.[0-9]{1,18}([eE][-+]?[0
 
 
 class FileContent(MutableState):
-    """The plain data of a file, the line of each value by its path, and what is wrong with the file."""
+    """A parsed file: its data, the line of each value, and its problems."""
 
     data: dict[str, Any] = {}
     lines: dict[str, int] = {}
@@ -51,22 +51,22 @@ class FileContent(MutableState):
         return self.lines.get(path, 0)
 
     def place(self, path: str) -> str:
-        """Return the line and the path of a value, for people."""
+        """Format the line and path of a value for an error message."""
         line = self.line(path)
         return f"line {line}: {path}" if line else path
 
 
 class _Open(MutableState):
-    """A map or a list that has not ended yet."""
+    """A map or list that is still being parsed."""
 
     path: str
     items: dict[str, Any] | list[Any]
     key: str | None = None
-    """The name whose value comes next."""
+    """The key whose value comes next."""
 
 
 def read_file(text: str) -> FileContent:
-    """Return the data of a configuration file, with every problem that can be found."""
+    """Parse a configuration file, collecting as many problems as possible."""
     from yaml import CSafeLoader, MarkedYAMLError, YAMLError, parse  # type: ignore[import-untyped]
 
     content = FileContent()
@@ -87,7 +87,7 @@ def read_file(text: str) -> FileContent:
 
 
 def _tabs(text: str) -> list[Problem]:
-    """Return a problem for each line of an unreadable file that has a tab before its first word."""
+    """Return a problem for each line of an unparsable file that is indented with a tab."""
     starts = enumerate((line[: len(line) - len(line.lstrip())] for line in text.splitlines()), 1)
     places = [f"line {number}, column {start.index(TAB) + 1}" for number, start in starts if TAB in start]
     return [error("file_has_tab", where=place) for place in places[:MAX_FILE_PROBLEMS]]
@@ -133,14 +133,14 @@ class _Reader:
     def _begin(self, items: dict[str, Any] | list[Any], line: int) -> None:
         if self._open and isinstance(inner := self._open[-1].items, dict) and isinstance(items, dict):
             former = inner.get(self._open[-1].key or "")
-            items = former if isinstance(former, dict) else items  # the name is there twice, and both parts are checked
+            items = former if isinstance(former, dict) else items  # duplicate key: merge, to validate both parts
         self._open.append(_Open(self._add(items, None, line), items))
         if len(self._open) > MAX_DEPTH:
             self.too_much = True
             self._problems.append(error("file_too_deep", where=f"line {line}", most=MAX_DEPTH))
 
     def _add(self, value: object, name: str | None, line: int) -> str:
-        """Add a value to the innermost map or list, or note it as the name of the next value. Return its path."""
+        """Add a value to the innermost map or list, or record it as the next key. Return its path."""
         if not self._open:
             if isinstance(value, dict) and self._documents == 1:
                 self._content.data = value
@@ -148,7 +148,7 @@ class _Reader:
                 self._problems.append(error("file_not_a_map", where=f"line {line}"))
             return ""
         inner = self._open[-1]
-        if isinstance(inner.items, list) or inner.key is None:  # a name and its value count as one
+        if isinstance(inner.items, list) or inner.key is None:  # a key and its value count as one
             self._values += 1 + len(inner.path) // PATH_CHARACTERS
         if self._values > MAX_VALUES:
             self.too_much = True
@@ -176,7 +176,7 @@ class _Reader:
 
 
 def _plain(text: str) -> object:
-    """Return the meaning of a text without quotes."""
+    """Resolve a plain (unquoted) scalar."""
     if text in _WORDS:
         return _WORDS[text]
     if _INTEGER.fullmatch(text):
@@ -185,7 +185,7 @@ def _plain(text: str) -> object:
 
 
 def write_file(configuration: Configuration, comments: Iterable[str] = ()) -> str:
-    """Return the text of a configuration file. Equal configurations give equal texts."""
+    """Serialize a configuration as YAML. The output is deterministic."""
     from yaml import CSafeDumper, dump
 
     class Dumper(CSafeDumper):  # type: ignore[misc]
@@ -207,7 +207,7 @@ def _without_defaults(value: Value) -> dict[str, Any]:
 
 
 def _entries(section: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it is
-    """Return a section as it is in the file: settings stand beside the other fields of their object."""
+    """Return a section in its file layout, with the settings inlined into their object."""
     if section not in {"groups", "group_sets", "resources"} or not isinstance(value, dict):
         return value
     return {name: _with_settings(entry) for name, entry in value.items()}

@@ -1,6 +1,6 @@
-"""The name of a connection from the service to the console, which tells the console where the browser is.
+"""Pass a browser's address from the daemon to the console, in the name of the connecting socket.
 
-Linux shows the name of a connection to its other end. Names that begin with a zero byte need no file.
+The console reads it with getpeername(2). The names are in the abstract namespace, so they need no file.
 """
 
 from __future__ import annotations
@@ -11,26 +11,26 @@ _START: Final = "\0quorate-browser/"
 
 
 def connection_name(address: str, port: int, number: int) -> str:
-    """Return the name of a connection for the browser at this address. `number` makes the name unique."""
+    """Return the socket name for a connection from this browser address. `number` makes it unique."""
     return f"{_START}{address}/{port}/{number}"
 
 
 def session_text(cookie: str, address: str) -> str:
-    """Return the text by which the service knows the session of a browser.
+    """Return the key by which the daemon identifies a browser session: the cookie and the client address.
 
-    Browsers send a cookie to every port of a host, so another program on a node could get it. With the address in the
-    text, the cookie works only at the machine from which the person has signed in.
+    Browsers send a cookie to every port of a host, so another program on a node could obtain it. Binding it to the
+    address makes it valid only from the machine where the user signed in.
     """
     return f"{cookie}@{address}"
 
 
 def cookie_of(session: str) -> str:
-    """Return the part of a session's text that the browser keeps."""
+    """Return the cookie part of a session key."""
     return session.partition("@")[0]
 
 
 def browser_of(name: str | bytes) -> tuple[str, int] | None:
-    """Return the address and port of the browser, or None if the connection does not come from the service."""
+    """Parse a socket name into the browser's address and port. Return None if it is not from the daemon."""
     text = name.decode("ascii", "replace") if isinstance(name, bytes) else name
     if not text.startswith(_START):
         return None

@@ -1,10 +1,8 @@
-"""Convert a folder with all its files into bytes and back.
+"""Serialize a directory tree as deterministic, compressed JSON, and parse it again.
 
-The bytes are compressed JSON. Folders with equal content give equal bytes.
-
-The same limits apply in both directions, so every folder that was saved can be written back. The limits are checked
-before the JSON is decoded, because many small files take much memory. A tree is refused if it has files outside of its
-folder or below a link, because root would write to these places.
+The same limits apply in both directions, so every saved tree can be restored. They are checked before the JSON is
+decoded, because many small files take much memory. A tree with entries outside its root or below a symlink is rejected,
+because root would write there.
 """
 
 from __future__ import annotations
@@ -18,18 +16,15 @@ from quorate.model.base import Damaged, decode, encode
 
 SIZE_MOST_BYTES: Final = 64 << 20
 OBJECTS_MOST: Final = 250_000
-"""The most JSON objects in a tree.
-
-Each file, folder and link needs one object, and a second object for its extended attributes.
-"""
+"""Maximum number of JSON objects in a tree. Each entry needs one, plus one for its xattrs."""
 
 
 _MODES: Final = 0o7777
-"""The bits of a file mode that are allowed. The other bits distinguish devices, pipes and sockets from files."""
+"""The allowed mode bits. The others encode the file type."""
 
 
 class TooManyFiles(ValueError):
-    """The tree is larger than the limits of this format."""
+    """Raised if a tree exceeds the limits of this format."""
 
 
 def pack_tree(tree: FileTree) -> bytes:
@@ -41,7 +36,7 @@ def pack_tree(tree: FileTree) -> bytes:
 
 
 def unpack_tree(data: bytes, where: str) -> FileTree:
-    """Return the tree of files that `pack_tree` has converted to bytes. Raises Damaged."""
+    """Parse and validate the output of `pack_tree`. Raises Damaged."""
     plain = decompress(data, SIZE_MOST_BYTES, where)
     if _has_too_many(plain):
         raise Damaged(where, "it has too many files")
@@ -56,7 +51,7 @@ def _has_too_many(plain: bytes) -> bool:
 
 
 def _fault_of(tree: FileTree) -> str:
-    """Return the reason why a tree must not be written to a disk. Return an empty text if the tree has no fault."""
+    """Return why a tree is unsafe to write to disk, or ""."""
     kinds: dict[str, str] = {}
     for entry in tree.entries:
         parent, _, name = entry.path.rpartition("/")

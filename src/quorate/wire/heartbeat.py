@@ -1,8 +1,8 @@
-"""Convert heartbeats to signed datagrams, and check and read received datagrams (design §4).
+"""Encode heartbeats as authenticated datagrams, and verify and decode them (design §4).
 
-A datagram has three parts: the version, a message authentication code (MAC), and the message in JSON. The MAC signs the
-JSON (keyed BLAKE2s, RFC 7693, 16 bytes). `core.network.sessions` decides if a datagram is new, and if it proves that
-its sender is alive. The sentinel loads this module, so this module uses only Python's standard library.
+A datagram consists of a version, a MAC (16-byte keyed BLAKE2s, RFC 7693), and the JSON message that the MAC covers.
+`core.network.sessions` decides whether a datagram is fresh and proves that its sender is alive. Standard library only:
+the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -24,22 +24,17 @@ from quorate.model.quorum.member_log import MemberLog
 VERSION: Final = b"Q2"
 MAC_BYTES: Final = 16
 FRAME_LIMIT_BYTES: Final = 1400
-"""The size of the largest datagram with a normal heartbeat, in bytes.
+"""Maximum size of a normal heartbeat datagram.
 
-A datagram of this size fits into one Ethernet frame, so heartbeats are never fragmented. In a cluster of 64 nodes, a
-heartbeat needs about 1000 bytes.
-"""
+It fits in one Ethernet frame, so heartbeats are never fragmented. With 64 nodes, a heartbeat takes about 1000 bytes."""
 
 HEAD_VALUES: Final = 6
-"""The number of values at the beginning of a datagram that differ between the networks."""
+"""Number of leading values in a datagram that differ between networks."""
 KEPT_MESSAGES: Final = 128
-"""How many messages are kept, because the same message is sent and received on every network."""
+"""Size of the encode and decode caches. The same message is sent and received on every network."""
 
 NUMBERS_END: Final = 1 << 63
-"""Every number in a datagram must be below this limit, so that calculations with it are safe.
-
-Real values are much smaller.
-"""
+"""Exclusive upper bound for integers in a datagram, which keeps arithmetic safe. Real values are far smaller."""
 
 _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False)
 
@@ -52,27 +47,27 @@ class Frame(NamedTuple):
     message: Message
     envelope: Envelope
     large: bool = False
-    """True if the datagram is as large as the network allows, to test if the path carries such packets."""
+    """True if the datagram is padded to the MTU, to test that the path carries full-size packets."""
     gets_large: bool = True
     """True if large datagrams of the receiver arrive at the sender over this network."""
     seen_log: MemberLog | None = None
-    """The newest log position of the receiver's database member that the sender has seen."""
+    """The newest log position of the receiver's etcd member that the sender has seen."""
     refused: bool = False
     """True if the sender refuses the receiver, because another machine already counts as the receiver's node."""
     acknowledges: bool = False
     """True if this heartbeat also acknowledges the heartbeat that its envelope echoes (decision 0199)."""
     can_wait: bool = False
-    """True if the receiver need not acknowledge this heartbeat at once. Its own next heartbeat may do that."""
+    """True if the receiver may delay its acknowledgement until its own next heartbeat."""
     rests: bool = False
-    """True if the sender expects no heartbeats of the receiver until it asks again (decision 0268)."""
+    """True if the sender expects no heartbeats from the receiver until it requests them again (decision 0268)."""
 
 
 class BadDatagram(Exception):
-    """The datagram is not a frame of this cluster and must be dropped."""
+    """Raised if a datagram is not a valid frame of this cluster and must be dropped."""
 
 
 def seal(frame: Frame, key: bytes, size: int = 0) -> bytes:
-    """Return a signed datagram with this frame. A large datagram is filled with blanks up to `size` bytes."""
+    """Encode a frame as an authenticated datagram. A large one is padded with spaces to `size` bytes."""
     envelope = frame.envelope
     head = (
         f"[{envelope.session},{envelope.to_session},{envelope.counter},{envelope.echo_sent_at!r},"
@@ -87,7 +82,7 @@ def seal(frame: Frame, key: bytes, size: int = 0) -> bytes:
 
 @lru_cache(maxsize=KEPT_MESSAGES)
 def _written(message: Message, seen_log: MemberLog | None, bits: int) -> bytes:
-    """Return the end of a datagram, which is the same on every network."""
+    """Encode the tail of a datagram, which is the same on every network."""
     body: list[object] = [seen_log, message.sender.node, message.sender.incarnation, message.epoch, message.sent_at]
     match message:
         case Heartbeat():
@@ -123,10 +118,9 @@ def _mac(data: bytes, key: bytes) -> bytes:
 
 
 def unseal(datagram: bytes, key: bytes) -> Frame:
-    """Return the frame in a datagram.
+    """Verify and decode a datagram. Raises BadDatagram if it is not authentic, or is malformed.
 
-    Raises BadDatagram if the datagram is not authentic or has a wrong form. The form of an authentic datagram is also
-    checked, because machines that left the cluster may still have the key.
+    Authentic datagrams are validated too, because machines that left the cluster may still have the key.
     """
     start = len(VERSION) + MAC_BYTES
     data = datagram[start:]
@@ -172,7 +166,7 @@ def _frame(data: bytes) -> Frame:
 
 @lru_cache(maxsize=KEPT_MESSAGES)
 def _read(end: bytes) -> tuple[Message, MemberLog | None, int]:
-    """Return what `_written` has written: the message, the log position that the sender has seen, and the bits."""
+    """Decode the output of `_written`: the message, the log position that the sender has seen, and the bits."""
     seen_log, node, incarnation, epoch, sent_at, kind, *rest = json.loads("[" + end.decode())
     _check_whole(node, epoch)
     sender = Peer(node, _text(incarnation))

@@ -1,17 +1,14 @@
-"""Define the messages in which a resource host tells the sentinel which processes and addresses it uses (design §2).
+"""The protocol with which a resource host registers its handles with the sentinel (design §2).
 
-A *holding* is a process, an address, a systemd unit or a file system that the sentinel can end without the host. Each
-message is a line with one JSON object on a Unix stream socket, on which the sentinel listens. The host sends `Register`
-or `Release`. The sentinel answers each of them with one `Answer` with the same `request_id`. The host starts a process
-or adds an address only after the sentinel has granted it. The host sends `Release` only after the process has ended or
-the address was removed. To register the same holding twice, or to release an unknown holding, does no harm.
+A *handle* is a process, address, systemd unit or file system that the sentinel can kill or remove without the host.
+Messages are JSON lines on the sentinel's Unix stream socket. The host sends `Register` or `Release`, both idempotent,
+and gets one `Answer` with the same `request_id`. It starts a process or adds an address only after the sentinel has
+granted it, and sends `Release` only after the process has exited or the address is removed.
 
-The process in a holding is the first process of a sandbox. SIGKILL to this process ends all processes of the sandbox.
+A handle's process is the init process of a sandbox, so SIGKILL to it kills the whole sandbox. `start_time_ticks` (field
+22 of /proc/<pid>/stat) guards against PID reuse: open a pidfd, compare the start time, then signal through the pidfd.
 
-`start_time_ticks` (field 22 of /proc/<pid>/stat) distinguishes the process from a later process with the same pid.
-Before you send a signal, open a pidfd, compare the start time, and then send the signal through the pidfd.
-
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -21,12 +18,12 @@ from dataclasses import asdict, dataclass
 from typing import Final
 
 LINE_LIMIT_BYTES: Final = 4096
-"""The most bytes in a line. The longest correct line has about 300 bytes."""
+"""Maximum line length. The longest valid line has about 300 bytes."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessHolding:
-    """A sandbox of a resource with all its processes, which the sentinel can end through `pid`."""
+    """A resource's sandbox, which the sentinel can kill through `pid`."""
 
     pid: int
     start_time_ticks: int
@@ -34,7 +31,7 @@ class ProcessHolding:
 
 @dataclass(frozen=True, slots=True)
 class ControlGroupHolding:
-    """A machine sandbox of a resource, which the sentinel can end through the folder of its control group."""
+    """A resource's machine sandbox, which the sentinel can kill through its cgroup directory."""
 
     folder: str
 
@@ -50,7 +47,7 @@ class AddressHolding:
 
 @dataclass(frozen=True, slots=True)
 class UnitHolding:
-    """A systemd unit of a resource, which the sentinel can end through its permission file and control group."""
+    """A resource's systemd unit, which the sentinel can kill through its permission file and cgroup."""
 
     unit: str
     control_group: str
@@ -78,7 +75,7 @@ class NetworkFileSystemHolding:
 
 @dataclass(frozen=True, slots=True)
 class ReplicatedDiskHolding:
-    """The DRBD device with this minor number, which the sentinel can take from its peer and from its disk."""
+    """The DRBD device with this minor number, which the sentinel can disconnect and detach."""
 
     minor: int
 
@@ -104,7 +101,7 @@ Holding = (
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """A resource host asks the sentinel if it may start a process or add an address for a resource."""
+    """Requests the sentinel's permission to start a process or add an address for a resource."""
 
     request_id: int
     host: str
@@ -114,7 +111,7 @@ class Register:
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """A resource host reports that a process has ended, or that an address was removed."""
+    """Reports that a process has exited, or that an address was removed."""
 
     request_id: int
     host: str
@@ -124,10 +121,7 @@ class Release:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The sentinel's answer to `Register` or `Release`.
-
-    `detail` is the reason if `granted` is False, for example that the node has no lease.
-    """
+    """The sentinel's response to `Register` or `Release`. If not `granted`, `detail` says why (no lease, say)."""
 
     request_id: int
     granted: bool
@@ -138,11 +132,11 @@ HoldingMessage = Register | Release | Answer
 
 
 class BadHoldingMessage(Exception):
-    """A received line is not a message of this protocol, so the connection must be closed."""
+    """Raised if a received line violates the protocol. The connection must be closed."""
 
 
 def holding_to_json(holding: Holding) -> dict[str, object]:
-    """Return a holding in the form for JSON. The messages and the sentinel's list on disk use this form."""
+    """Serialize a handle as a JSON object, for messages and for the sentinel's list on disk."""
     match holding:
         case ProcessHolding():
             return {"kind": "process", **asdict(holding)}
@@ -163,7 +157,7 @@ def holding_to_json(holding: Holding) -> dict[str, object]:
 
 
 def holding_from_json(value: object) -> Holding:
-    """Return the holding that `holding_to_json` has converted to the form for JSON. Raises BadHoldingMessage."""
+    """Parse the output of `holding_to_json`. Raises BadHoldingMessage."""
     match value:
         case {"kind": "process", "pid": int(pid), "start_time_ticks": int(ticks)}:
             return ProcessHolding(pid, ticks)
@@ -232,7 +226,7 @@ def decode(line: bytes) -> HoldingMessage:
 
 
 class LineSplitter:
-    """Turns received bytes into messages, and keeps the beginning of an incomplete message."""
+    """Incrementally parses a byte stream into messages."""
 
     def __init__(self) -> None:
         self._rest = b""

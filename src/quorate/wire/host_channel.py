@@ -1,17 +1,15 @@
-"""Define the messages between the service and a resource host, and convert them to bytes and back.
+"""The protocol between the daemon and a resource host.
 
-A `Command` goes from the service to the host, a `Report` from the host to the service. Each message is encoded as JSON,
-with its kind in the field `kind`. The length of the JSON is sent first, in four bytes, the most significant byte first.
-A `Decoder` takes the received bytes and returns the complete messages.
+The daemon sends `Command`s, and the host sends `Report`s. Each message is JSON, tagged by the field `kind`, after a
+4-byte big-endian length. A `Decoder` parses the stream.
 
-The host listens on `<run>/hosts/<name>.sock`, and the service connects. The first message on every connection is the
-host's `InventoryReport`, so that a new service can take over the resources that a former service started. Several
-connections may exist at once, for example of an old service that is ending and of a new one. Every `State`,
-`CommandRefused` and `LogRecord` is sent over all connections. A `ControlAnswer` is sent only over the connection from
-which the `Control` came.
+The host listens on `<run>/hosts/<name>.sock`, and the daemon connects. Every connection starts with the host's
+`InventoryReport`, so that a restarted daemon can adopt the running resources. Several connections may coexist, such as
+those of an exiting daemon and its successor. `State`, `CommandRefused` and `LogRecord` go to all of them. A
+`ControlAnswer` goes only to the one that sent the `Control`.
 
-The `token` of a command is the assignment number of the group (design §5), which only rises. The host remembers the
-highest token for each resource, from all connections together. The host refuses a command with a lower token.
+A command's `token` is a fencing token: the group's assignment number (design §5), which only increases. The host tracks
+the highest token per resource across all connections, and refuses lower ones.
 """
 
 from __future__ import annotations
@@ -35,32 +33,27 @@ else:
 PropertyValue = None | bool | int | float | str | list[str | int | float | bool]
 
 FRAME_LIMIT_BYTES: Final = 1 << 20
-"""The most bytes in a message.
-
-The largest correct message, an inventory of a few hundred resources, has about 100 KB.
-"""
+"""Maximum message size. The largest valid message, an inventory of a few hundred resources, has about 100 KB."""
 
 EXIT_DEADLOCK: Final = 75
-"""Exit status of a resource host that ended itself because a call took longer than its deadlock limit.
+"""Exit status of a resource host after a call exceeded its deadlock timeout.
 
-The file `<socket>.offender` names the resource whose call took too long (behaviours 04 §1.1).
-"""
+The file `<socket>.offender` names the resource of that call (behaviours 04 §1.1)."""
 
 EXIT_LEASE_OVER: Final = 76
-"""Exit status of a resource host that ended itself because a resource did not end in time after the lease.
+"""Exit status of a resource host after a resource did not stop in time when the lease expired.
 
-The kernel then ended the remaining programs together with the resource host.
-"""
+The kernel kills the remaining programs together with the host."""
 
 EXIT_USAGE: Final = 64
-"""Exit status of a resource host whose command line or socket path was wrong. Starting it again does not help."""
+"""Exit status of a resource host with an invalid command line or socket path. Restarting does not help."""
 
 
 class ReportedState(enum.Enum):
-    """The state of one resource, as its resource host reports it to the service (behaviours 03 §1).
+    """The state of a resource, as its host reports it to the daemon (behaviours 03 §1).
 
-    FAILED, CANNOT_HERE and CANNOT_ANYWHERE mean that an attempt to come online has failed. CANNOT_HERE also means that
-    another attempt on this node will fail, too. CANNOT_ANYWHERE says the same about every node.
+    FAILED, CANNOT_HERE and CANNOT_ANYWHERE mean that a start has failed. CANNOT_HERE adds that a retry on this node
+    would fail too, and CANNOT_ANYWHERE says that of every node.
     """
 
     OFFLINE = "offline"
@@ -80,7 +73,7 @@ class FailureKind(enum.Enum):
     EMBEDDED = "embedded"
     NETWORK_LOSS = "network_loss"
     TRANSIENT = "transient"
-    """A client has made the resource fail, so another node would do no better."""
+    """A client caused the failure, so a failover would not help."""
 
 
 class OfflineReason(enum.Enum):
@@ -107,7 +100,7 @@ class RefusalCode(enum.Enum):
 
 
 class _Message(msgspec.Struct, frozen=True, tag_field="kind"):
-    """The base class of all messages between the service and a resource host."""
+    """Base class of all messages between the daemon and a resource host."""
 
 
 class Open(_Message, frozen=True, tag="open"):
@@ -126,11 +119,8 @@ class Open(_Message, frozen=True, tag="open"):
     pending_timeout_ms: int = 180_000
     deadlock_timeout_ms: int = 300_000
     end_by_force: bool = True
-    """What the resource host does if `terminate` of the resource type fails.
-
-    True: the host kills the programs of the resource and removes its addresses. False: the host leaves them as they
-    are.
-    """
+    """If the type's `terminate` fails: True kills the resource's programs and removes its addresses, False leaves
+    them."""
     already_running_action: str = "restart"
     """What happens if the resource is already running before the cluster starts it: adopt it, restart it, or fail."""
     health_check: str = ""
@@ -143,15 +133,12 @@ class Open(_Message, frozen=True, tag="open"):
     health_check_id: str = ""
     """Identifies the settings of the health check in its results."""
     maintained: bool = False
-    """True if failed health checks have no effect, because people work on the resource."""
+    """True if the resource is in maintenance, so that failed health checks are ignored."""
     group_id: str = ""
     group: str = ""
     """Name of the resource's group."""
     depends_on: dict[str, str] = {}
-    """The names of the resources on which this resource depends, by id.
-
-    The resource type gets a notice of each change.
-    """
+    """Names of this resource's dependencies, by ID. The resource type is notified of each change."""
     is_alternative: bool = False
     """True if the group can do without this resource, because it is only needed as one of several alternatives."""
     secrets: dict[str, Secret] = {}
@@ -163,11 +150,11 @@ class Open(_Message, frozen=True, tag="open"):
     replicas: dict[str, str] = {}
     """The fabric address of each possible owner of a replicated resource, by the name of the node."""
     may_use_disk: bool = True
-    """False if the resource uses no disk or file system that the node takes away when its lease ends."""
+    """False if the resource uses no disk or file system that the node releases when its lease expires."""
 
 
 class Promotion(msgspec.Struct, frozen=True):
-    """How a replica begins as primary. `members` has the names of nodes."""
+    """Parameters for promoting a replica to primary. `members` are node names."""
 
     generation: int
     members: tuple[str, ...]
@@ -176,7 +163,7 @@ class Promotion(msgspec.Struct, frozen=True):
 
 
 class Online(_Message, frozen=True, tag="online"):
-    """Tells the resource host to bring a resource online. The service may repeat this command."""
+    """Tells the resource host to bring a resource online. Idempotent."""
 
     resource_id: str
     token: int
@@ -204,18 +191,18 @@ class ReplicaStep(_Message, frozen=True, tag="replica_step"):
     primary: str = ""
     """The name of the node whose primary must be followed."""
     address: str = ""
-    """The address at which this node reaches that one."""
+    """The primary's address, as seen from this node."""
     members: tuple[str, ...] = ()
     copies: int = 0
     order: int = 0
-    """A number by which the service recognises that `acknowledge` was carried out."""
+    """Sequence number by which the daemon recognizes that `acknowledge` was executed."""
     adoption: Adoption = Adoption()
     request: ReplicaRequest | None = None
-    """The request of a person that comes before `follow`. The host carries out each request once."""
+    """An administrator's request to execute before `follow`. The host executes each request once."""
 
 
 class Offline(_Message, frozen=True, tag="offline"):
-    """Tells the resource host to take a resource offline in the normal way. The service may repeat this command."""
+    """Tells the resource host to take a resource offline gracefully. Idempotent."""
 
     resource_id: str
     token: int
@@ -225,18 +212,18 @@ class Offline(_Message, frozen=True, tag="offline"):
 
 
 class Terminate(_Message, frozen=True, tag="terminate"):
-    """Tells the resource host to end a resource at once, even while the resource is coming online or going offline."""
+    """Tells the resource host to terminate a resource immediately, even while it is starting or stopping."""
 
     resource_id: str
     token: int
 
 
 class Close(_Message, frozen=True, tag="close"):
-    """Tells the resource host to forget a resource. If the resource is not offline, it is ended first."""
+    """Tells the resource host to forget a resource. Unless it is offline, it is terminated first."""
 
     resource_id: str
     deleted: bool = False
-    """True if the resource was deleted from the cluster. The resource type then gets a notice."""
+    """True if the resource was deleted from the cluster. The resource type is then notified."""
 
 
 class Control(_Message, frozen=True, tag="control"):
@@ -249,9 +236,9 @@ class Control(_Message, frozen=True, tag="control"):
 
 
 class Search(_Message, frozen=True, tag="search"):
-    """Asks the OCF agent of a resource that is offline here if something of it runs anyway (decision 0208).
+    """Probes a resource that should be offline here with its OCF agent (decision 0208).
 
-    The body of the `ControlAnswer` says what runs afterwards. It is None if the host cannot ask the agent now.
+    The body of the `ControlAnswer` says what still runs afterwards, or is None if the host cannot call the agent now.
     """
 
     request_id: int
@@ -269,13 +256,13 @@ class Prepare(_Message, frozen=True, tag="prepare"):
 
 
 class Inventory(_Message, frozen=True, tag="inventory"):
-    """Asks the resource host for an InventoryReport."""
+    """Requests an `InventoryReport`."""
 
 
 class RequestAnswer(_Message, frozen=True, tag="request_answer"):
-    """Answers the `RequestToCluster` with the same id.
+    """The response to the `RequestToCluster` with the same ID.
 
-    `answer` is None if the resource host should send the request again soon, with the present token.
+    `answer` is None if the host should retry soon, with the current token.
     """
 
     request_id: str
@@ -288,11 +275,11 @@ Command = (
 
 
 class State(_Message, frozen=True, tag="state"):
-    """Reports the state of one resource to the service.
+    """Reports the state of one resource to the daemon, on every change and on progress.
 
-    The resource host sends this report at every change and every sign of progress. `since_boot_s` is the time since
-    boot when the state began. `checkpoint` rises with every sign of progress in a pending state. ONLINE with a
-    `failure` of kind EMBEDDED means that the resource still runs, but that a part inside it has failed.
+    `since_boot_s` is when the state began, in seconds since boot. `checkpoint` increases with each sign of progress in
+    a pending state. ONLINE with an EMBEDDED `failure` means that the resource still runs, but a part inside it has
+    failed.
     """
 
     resource_id: str
@@ -305,24 +292,23 @@ class State(_Message, frozen=True, tag="state"):
     locked: str = ""
     """The reason why the resource type has locked the resource. Empty if the resource is not locked."""
     found: str = ""
-    """Describes the copy of the resource that was already running before the cluster started the resource on this node.
-    """
+    """Describes the instance that was already running when the cluster started the resource on this node."""
     maintained: bool = False
-    """True if failed health checks have no effect at present."""
+    """True if failed health checks are currently ignored."""
     check: CheckResult | None = None
     """The result of the additional health check, while the resource is online."""
     waits_for_network: bool = False
     """True while the resource is online, but one of its addresses waits for its interface."""
     is_transient: bool = False
-    """True for `FailureKind.TRANSIENT`. `failure` is GENERAL then, because a service of 1.0 refuses other values."""
+    """True for `FailureKind.TRANSIENT`. `failure` is then GENERAL, because a 1.0 daemon rejects other values."""
     disk_hangs: bool = False
     """True if the resource cannot stop, because its disk hangs."""
     waiting_properties: tuple[str, ...] = ()
-    """The changed properties that the resource, which is online, uses only after its next start."""
+    """Changed properties that take effect only when the online resource is next started."""
 
 
 class ReplicaReport(_Message, frozen=True, tag="replica"):
-    """Reports what the replica of a resource has on this node, at every change and every second."""
+    """Reports the state of this node's replica of a resource, on every change and every second."""
 
     resource_id: str
     number: int
@@ -339,21 +325,22 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     members: tuple[str, ...] = ()
     copies: int = 0
     order: int = 0
-    """The number of the last `acknowledge` that was carried out."""
+    """Sequence number of the last executed `acknowledge`."""
     since: tuple[int, ...] | None = None
-    """The position since which the primary acknowledges changes by `members` and `copies`. None: no primary runs."""
+    """The position from which the primary acknowledges commits according to `members` and `copies`. None if no
+    primary runs."""
     followers: dict[str, tuple[int, ...]] = {}
     problem: str = ""
-    """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
+    """A problem that has persisted for some seconds, such as a failing step. Empty if there is none."""
     is_not_followed: bool = False
-    """True if the last start as primary has failed, because its members did not follow."""
+    """True if the last promotion failed because its members did not follow."""
     details: ReplicaDetails = NO_DETAILS
     request: str = ""
-    """The id of the last request for which the replica has restarted, fails to restart, or has begun a new copy."""
+    """ID of the last request for which the replica has restarted, failed to restart, or begun a rebuild."""
 
 
 class ControlAnswer(_Message, frozen=True, tag="control_answer"):
-    """The result of an operation that a `Control` asked for. `problem` is empty if the operation succeeded."""
+    """The result of a `Control` operation. `problem` is empty on success."""
 
     request_id: int
     body: Json = None
@@ -374,7 +361,7 @@ class InventoryReport(_Message, frozen=True, tag="inventory_report"):
     locks: dict[str, list[str]] = {}
     """The locks that programs have taken, by resource."""
     release: int = 3
-    """The release of the host, which can be older than that of the service. Version 1.0.0 does not send it."""
+    """The host's release, which can be older than the daemon's. Version 1.0.0 does not send it."""
 
 
 class CommandRefused(_Message, frozen=True, tag="command_refused"):
@@ -397,10 +384,10 @@ class LogRecord(_Message, frozen=True, tag="log_record"):
 
 
 class RequestToCluster(_Message, frozen=True, tag="request_to_cluster"):
-    """Passes a request of a program on to the service.
+    """Forwards a program's request to the daemon.
 
-    The resource host sends it again over a new connection if the old one ends without an answer. So the service may get
-    a request that a former service has already carried out. Such a request has the same id, which is unique for ever.
+    The host resends it on a new connection if the old one closes without a response. So the daemon may get a request
+    that its predecessor has already executed, with the same globally unique ID.
     """
 
     request_id: str
@@ -418,11 +405,11 @@ Message = TypeVar("Message")
 
 
 class BadFrame(Exception):
-    """The other side broke the protocol, so the connection must be closed. A new connection may work."""
+    """Raised if the peer violates the protocol. The connection must be closed; a new one may work."""
 
 
 def encode(message: Command | Report) -> bytes:
-    """Return a message as bytes with its length. Raises BadFrame if it is longer than FRAME_LIMIT_BYTES."""
+    """Encode a message with its length prefix. Raises BadFrame if it exceeds FRAME_LIMIT_BYTES."""
     body = _ENCODER.encode(message)
     if len(body) > FRAME_LIMIT_BYTES:
         raise BadFrame(f"a message of {len(body)} bytes exceeds the limit of {FRAME_LIMIT_BYTES}")
@@ -430,7 +417,7 @@ def encode(message: Command | Report) -> bytes:
 
 
 class Decoder(Generic[Message]):
-    """Turns received bytes into messages, and keeps the beginning of an incomplete message."""
+    """Incrementally parses a byte stream into messages."""
 
     def __init__(self, decoder: msgspec.json.Decoder[Message]) -> None:
         self._decoder = decoder
@@ -461,5 +448,5 @@ def command_decoder() -> Decoder[Command]:
 
 
 def report_decoder() -> Decoder[Report]:
-    """Return the decoder with which the service reads reports."""
+    """Return the decoder with which the daemon reads reports."""
     return Decoder[Report](msgspec.json.Decoder(Report))

@@ -1,6 +1,6 @@
-"""Define the names of resource hosts, which tell the service and the sentinel what runs in a host.
+"""Naming of resource hosts, which tells the daemon and the sentinel what runs in a host.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -8,6 +8,6 @@ from __future__ import annotations
 from typing import Final
 
 OWN_PREFIX: Final = "own-"
-"""The beginning of the name of a host that runs only one resource, or only the resources of a former release."""
+"""Name prefix of a dedicated host: for one resource, or for the resources of a previous release."""
 FORMER_PREFIX: Final = f"{OWN_PREFIX}former-"
-"""The beginning of the name of a host with a former release. It keeps the resources that run there (decision 0194)."""
+"""Name prefix of a host that still runs a previous release, and keeps its running resources (decision 0194)."""

@@ -1,8 +1,8 @@
-"""Read and write join tokens. A token is one word with which a new node finds and joins its cluster (design §8).
+"""Encode and decode join tokens, with which a new node finds and joins its cluster (design §8).
 
-The word contains, in base32: a version, endpoints, the fingerprint of the node authority, a 128-bit secret, the expiry
-time, and a checksum. The checksum shows if a token was mistyped. The checksum does not show if the token is still
-valid: only the database knows which tokens are valid. The database stores only the hash of the secret.
+A token is a base32 string of a version, endpoints, the node CA's fingerprint, a 128-bit secret, the expiry time and a
+checksum. The checksum only detects typos. Whether a token is valid is recorded in the cluster database, which stores
+only the hash of the secret.
 """
 
 from __future__ import annotations
@@ -20,21 +20,17 @@ VERSION: Final = 1
 SECRET_BYTES: Final = 16
 FINGERPRINT_BYTES: Final = 32
 ENDPOINTS_MOST: Final = 16
-"""The most endpoints in a token.
-
-One endpoint that answers is enough, and a token must fit into one line of a terminal.
-"""
+"""Maximum number of endpoints in a token. One reachable endpoint is enough, and a token must fit on one line."""
 
 
 class BadToken(ValueError):
-    """The text is not a join token. The message of the exception says what is wrong."""
+    """Raised if a string is not a join token. The message says why."""
 
 
 class JoinToken(LocalValue):
-    """The content of a token.
+    """A decoded join token.
 
-    `expires_s` is the expiry time in seconds since 1970. `expires_s` is only used in messages: the cluster decides if
-    the token has expired.
+    `expires_s` is a Unix timestamp, used only in messages: the cluster decides whether the token has expired.
     """
 
     endpoints: tuple[tuple[str, int], ...]
@@ -49,7 +45,7 @@ def secret_hash(secret: bytes) -> str:
 
 
 def encode_token(token: JoinToken) -> str:
-    """Return the word that contains a token."""
+    """Encode a token as a base32 string."""
     if len(token.secret) != SECRET_BYTES or len(token.fingerprint) != FINGERPRINT_BYTES:
         raise ValueError("secret or fingerprint of the wrong length")
     endpoints = token.endpoints[:ENDPOINTS_MOST]
@@ -63,7 +59,7 @@ def encode_token(token: JoinToken) -> str:
 
 
 def decode_token(token_text: str) -> JoinToken:
-    """Return the token that a word contains. Raises BadToken."""
+    """Parse a token string. Raises BadToken."""
     text = "".join(token_text.split()).upper()
     try:
         raw = base64.b32decode(text + "=" * (-len(text) % 8))

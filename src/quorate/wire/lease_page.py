@@ -1,12 +1,11 @@
-"""Read and write the small memory page in which the sentinel tells resource hosts the end of the lease (design §2(a)).
+"""The shared memory page in which the sentinel publishes the lease to resource hosts (design §2(a)).
 
-The page has two slots, each with a sequence, a `Lease` and a check. The writer fills the slot with the lower
-sequence, so that the other slot stays complete while the writer works. A reader uses the complete slot with the higher
-sequence. A slot is complete if its check is the exclusive-or of its other words. With two slots, readers never wait. If
-the writer is killed while it writes, readers still see the former value.
+The page is double-buffered: each of its two slots has a sequence number, a `Lease` and an XOR checksum. The writer
+overwrites the older slot, and a reader uses the newest slot with a valid checksum. So readers never block, and still
+see the previous value if the writer is killed midway.
 
-The file with the page is made once and never replaced, so that readers can keep their memory maps when the sentinel
-restarts. The sentinel loads this module, so this module uses only Python's standard library.
+The file is never replaced, so readers can keep their mappings when the sentinel restarts. Standard library only: the
+sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -25,30 +24,30 @@ MAGIC: Final = b"QLEASE\x00\x00"
 VERSION: Final = 2
 PAGE_BYTES: Final = 256
 ADDRESS_LIFETIME_S: Final = 10.0
-"""Seconds after the end of the lease until the kernel removes a service address that nobody has extended."""
+"""Seconds after lease expiry until the kernel removes a virtual IP that was not renewed."""
 
 _HEADER = struct.Struct("<8sQ")
 _CONTENT = struct.Struct("<QQdddd")
 _WORDS = struct.Struct("<7Q")
-"""The content of a slot as whole numbers, and its check."""
+"""A slot's content as 64-bit words, followed by its checksum."""
 _SLOT_OFFSETS: Final = (64, 128)
-_SALT: Final = 0x51554F5241544531  # a slot with only zeros must not look complete
+_SALT: Final = 0x51554F5241544531  # an all-zero slot must not look valid
 
 
 class BadLeasePage(Exception):
-    """The file is not a lease page of this version. A reader cannot repair the file; only the sentinel can write it."""
+    """Raised if the file is not a lease page of this version. Only the sentinel can repair it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Lease:
-    """The lease of this node as the sentinel last wrote it: the incarnation, and the end in seconds since boot."""
+    """This node's lease as the sentinel last wrote it: the incarnation, and the expiry in seconds since boot."""
 
     incarnation_hash: int
     lease_until_s: float
     freezing_s: float = 0.0
-    """For so many seconds after the end of the lease, the sentinel may freeze the reader instead of ending it."""
+    """Seconds after expiry during which the sentinel may freeze the reader instead of killing it."""
     end_limit_s: float = 0.0
-    """So many seconds after the end of the lease, a reader that still runs must have ended its resources."""
+    """Seconds after expiry by which a reader that still runs must have stopped its resources."""
     suspended_s: float = 0.0
     """How long the resource hosts have been frozen since the boot of the machine, in seconds."""
 
@@ -61,7 +60,7 @@ NO_LEASE: Final = Lease(0, 0.0)
 
 
 def incarnation_hash(incarnation: str) -> int:
-    """Return the 64-bit number that stands for an incarnation in the lease page."""
+    """Hash an incarnation to the 64-bit number that the lease page stores."""
     # FNV-1a is enough to distinguish the incarnations of one node. A hash library would cost the sentinel megabytes.
     value = 0xCBF29CE484222325
     for byte in incarnation.encode():
@@ -70,7 +69,7 @@ def incarnation_hash(incarnation: str) -> int:
 
 
 def address_lifetime_s(lease_left_s: float) -> float:
-    """Return the lifetime of a service address. A machine that stands still within its lease must not lose it."""
+    """Return the lifetime of a virtual IP. A machine that stalls within its lease must not lose it."""
     return ADDRESS_LIFETIME_S + lease_left_s
 
 
@@ -82,7 +81,7 @@ def _slot(sequence: int, lease: Lease) -> bytes:
 
 
 def _read_slot(page: mmap.mmap, offset: int) -> tuple[int, Lease] | None:
-    """Return the sequence and the lease of a slot, or None if the slot is not complete."""
+    """Return a slot's sequence number and lease, or None if its checksum is invalid."""
     return _decoded(page[offset : offset + _WORDS.size])
 
 
@@ -107,7 +106,7 @@ class LeaseWriter:
     """Writes the lease to the lease page. There must never be two writers for the same file."""
 
     def __init__(self, path: Path) -> None:
-        """Open the lease page, or make it. The value of a former writer stays readable until the first `write`."""
+        """Open or create the lease page. A previous writer's value stays readable until the first `write`."""
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         try:
             if os.fstat(descriptor).st_size < PAGE_BYTES:
@@ -125,11 +124,11 @@ class LeaseWriter:
     def write(
         self, incarnation_hash: int, lease_until_s: float, *, freezing_s: float = 0.0, end_limit_s: float = 0.0
     ) -> None:
-        """Write the end of the lease to the page. A time in the past ends the lease at once."""
+        """Publish the lease's expiry time. A time in the past revokes the lease immediately."""
         self._write(Lease(incarnation_hash, lease_until_s, freezing_s, end_limit_s, self._lease.suspended_s))
 
     def note_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
-        """Tell the frozen resource hosts how long they were frozen, and which resources go on. Raises OSError."""
+        """Publish how long the resource hosts were frozen, and which resources resume. Raises OSError."""
         self._kept.write_text(" ".join(kept))
         self._write(replace(self._lease, suspended_s=self._lease.suspended_s + frozen_s))
 
@@ -140,7 +139,7 @@ class LeaseWriter:
         self._next_slot = 1 - self._next_slot
 
     def close(self) -> None:
-        """Remove the page from this process. The file keeps the last value of the page."""
+        """Unmap the page. The file keeps its last value."""
         self._page.close()
 
 
@@ -162,7 +161,7 @@ class LeaseReader:
         self._kept = _kept_path(path)
 
     def read(self) -> Lease:
-        """Return the newest complete lease in the page, or NO_LEASE if no lease was ever written."""
+        """Return the newest valid lease in the page, or NO_LEASE if none was ever written."""
         return _newest(self._page)[1]
 
     def kept(self) -> frozenset[str]:
@@ -173,5 +172,5 @@ class LeaseReader:
             return frozenset()
 
     def close(self) -> None:
-        """Remove the page from the memory of this process."""
+        """Unmap the page."""
         self._page.close()

@@ -1,11 +1,11 @@
-"""Let a machine without a heartbeat key find out if its packets reach the heartbeat port of a node.
+"""Let a machine without the heartbeat key test whether its packets reach a node's heartbeat port.
 
-A node makes a permit for a machine that wants to join: a random text, signed with the heartbeat key. The machine sends
-packets with this permit, and some bytes of its own. The sentinel answers each packet with these bytes alone. An answer
-is shorter than its question, and is never a question itself. So nobody can use sentinels to flood a machine, or make
-them answer each other without end. The permit ends when the heartbeat keys are replaced.
+A node issues a permit to a machine that wants to join: a nonce with a MAC under the heartbeat key. The machine sends
+the permit followed by a payload, and the sentinel echoes only the payload. A reply is shorter than its request and is
+never a valid request, which rules out amplification attacks and loops. Rotating the heartbeat keys invalidates the
+permit.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ RANDOM_BYTES: Final = 16
 MAC_BYTES: Final = 16
 PERMIT_BYTES: Final = len(MARK) + RANDOM_BYTES + MAC_BYTES
 ANSWER_BYTES: Final = 21
-"""So many bytes after the permit are sent back."""
+"""Number of bytes after the permit that are echoed."""
 
 
 def make_permit(random: bytes, key: bytes) -> bytes:
-    """Return a permit. `random` has RANDOM_BYTES bytes that nobody can predict, and `key` is a heartbeat key."""
+    """Create a permit from RANDOM_BYTES unpredictable bytes and a heartbeat key."""
     return MARK + random + _mac(random, key)
 
 
 def answer_to(datagram: bytes, keys: Iterable[bytes]) -> bytes:
-    """Return the answer to a datagram. Return an empty text if the datagram has no valid permit."""
+    """Return the reply to a datagram, or b"" if it has no valid permit."""
     if datagram[: len(MARK)] != MARK or len(datagram) < PERMIT_BYTES + ANSWER_BYTES:
         return b""
     random, mac = datagram[len(MARK) : len(MARK) + RANDOM_BYTES], datagram[len(MARK) + RANDOM_BYTES : PERMIT_BYTES]

@@ -1,8 +1,7 @@
-"""Define the requests of programs to the cluster, and the answers.
+"""Requests from a resource's programs to the cluster, and their responses.
 
-The programs of a resource send these requests as HTTP over the socket of their resource
-(`resource_host.facilities.program_socket`). The resource host answers some of them itself, and passes the others on to
-the service (`wire.host_channel`).
+Programs send them as HTTP over their resource's socket (`resource_host.facilities.program_socket`). The resource host
+serves some itself, and forwards the others to the daemon (`wire.host_channel`).
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ class ProgramRequest(msgspec.Struct, frozen=True, kw_only=True):
     from_root: bool = False
     """True if the program runs as root."""
     sender: Literal["program", "type", "unknown"] = "unknown"
-    """Who asks: a program, or the code of the resource type. A resource host of release 2 does not say it."""
+    """Who sent the request: a program, or the resource type's code. Hosts of release 2 do not report it."""
 
     @property
     def text(self) -> str:
@@ -36,7 +35,7 @@ class ProgramRequest(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ProgramAnswer(msgspec.Struct, frozen=True, kw_only=True):
-    """The answer to a request. `version` is the version of a key, and empty for everything else."""
+    """The response to a program's request. `version` is the version of a key, and otherwise empty."""
 
     status: int = 200
     body: bytes = b""
@@ -45,20 +44,19 @@ class ProgramAnswer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 DISKS = "/v1/disks"
-"""The path with which a resource host claims disks, with the UUID of each device as JSON. Programs cannot use it.
+"""The path with which a resource host claims disks, sending their UUIDs as JSON. Programs cannot use it.
 
-The status 423 says that another resource or the quorum has a disk.
-"""
+Status 423 means that another resource or the quorum has one of them."""
 
 DONE = ProgramAnswer(status=204)
-"""The answer to a request that has succeeded and returns nothing."""
+"""The empty success response."""
 
 
 def json_answer(value: object) -> ProgramAnswer:
-    """Return an answer that contains the value as JSON."""
+    """Return a response with the value as its JSON body."""
     return ProgramAnswer(body=encode(value) + b"\n", is_json=True)
 
 
 def refusal(status: int, *problems: Problem) -> ProgramAnswer:
-    """Return an answer with these problems, in the same form as the REST API."""
+    """Return an error response with these problems, in the format of the REST API."""
     return ProgramAnswer(status=status, body=encode({"problems": problems}) + b"\n", is_json=True)

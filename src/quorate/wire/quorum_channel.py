@@ -1,8 +1,8 @@
-"""Define the messages between the service and the storage process, which controls the quorum storage.
+"""The protocol between the daemon and the storage process, which controls the quorum storage.
 
-Each message is a line of JSON. The storage process listens on a socket, and the service connects. Every order is
-complete, so the storage process only follows the latest order, even if the service that sent this order has ended. The
-storage process reports its status at the beginning of a connection and at every change.
+Messages are JSON lines. The storage process listens, and the daemon connects. Each order is the complete desired state,
+so the process follows only the latest one, even after its sender has exited. It reports its status on connecting and on
+every change.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from quorate.model.base import encode as as_json
 
 LINE_LIMIT_BYTES: Final = 1 << 16
 DATA_FOLDER: Final = "{data}"
-"""Stands for the member's data folder in a command line, because only the storage process knows this folder."""
+"""Placeholder in a command line for the etcd member's data directory, which only the storage process knows."""
 
 
 class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
-    """Tells the storage process what to do with the quorum storage and with the database member on it."""
+    """Tells the storage process what to do with the quorum storage and the etcd member on it."""
 
     mode: Literal["hold", "stay", "release"]
     kind: Literal["directory", "block_device"]
@@ -27,27 +27,24 @@ class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
     node: int
     profile: str
     member: str
-    """The id of the quorum resource's database member in hexadecimal. Empty if the database has no such member yet."""
+    """Hex ID of the quorum resource's etcd member. Empty if there is none yet."""
     may_create: bool
-    """True if the member never ran, so that its data folder may be made.
-
-    If it has run, a missing folder means lost data.
-    """
+    """True if the member never ran, so its data directory may be created. Otherwise a missing one means lost data."""
     known: bool
     """True if this cluster has used the storage before."""
     argv: tuple[str, ...]
-    """The command line that starts the member, with `DATA_FOLDER` in place of its data folder."""
+    """The member's command line, with `DATA_FOLDER` in place of its data directory."""
     term: int = 0
     index: int = 0
-    """The last log entry (term and index) that the member has reached, as far as the service knows."""
+    """With `term`, the member's last log entry, as far as the daemon knows."""
     authorities: str = ""
-    """A digest of the certificate authorities that the member must accept. If it changes, the member is restarted."""
+    """Digest of the CAs that the member must trust. If it changes, the member is restarted."""
     retired: bool = False
     """True if the cluster does not use this storage any more."""
 
 
 class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False):
-    """Reports the status of the storage process and of the quorum storage to the service."""
+    """Reports the status of the storage process and the quorum storage to the daemon."""
 
     controls_storage: bool = False
     runs: bool = False
@@ -55,7 +52,7 @@ class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False
     """The `authorities` of the order with which the member was last started."""
     lacks_data: bool = False
     reached: bool = False
-    """True if the quorum storage answered when it was last read."""
+    """True if the quorum storage responded to the last read."""
     holder: int = 0
     """The node that has claimed the quorum storage. 0 if no node has claimed it."""
     code: str = ""

@@ -1,4 +1,4 @@
-"""The one way to receive the body of an HTTP request. It counts bytes, because `Content-Length` can lie."""
+"""Read HTTP request bodies with a size limit. Bytes are counted, because `Content-Length` can lie."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import AsyncIterable
 
 
 async def receive_body(parts: AsyncIterable[bytes], most_bytes: int) -> bytes | None:
-    """Return the whole body. Return None as soon as it is larger than `most_bytes`, and read no further part."""
+    """Return the whole body, or stop reading and return None as soon as it exceeds `most_bytes`."""
     body = bytearray()
     async for part in parts:
         body += part

@@ -1,7 +1,6 @@
-"""Read and write the file with the last log entry of each node's database member that this node knows (decision 0130).
+"""The file that records the last known log entry of each node's etcd member (decision 0130).
 
-The service writes the file, and the sentinel reads it when it starts. The sentinel loads this module, so this module
-uses only Python's standard library.
+The daemon writes it, and the sentinel reads it at startup. Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ def encode(seen: Mapping[int, MemberLog]) -> bytes:
 
 
 def decode(data: bytes) -> dict[int, MemberLog]:
-    """Return the log entries in the content of the file. Raises ValueError if the content is damaged."""
+    """Parse the content of the file. Raises ValueError if it is corrupt."""
     try:
         found = json.loads(data)
         return {int(node): MemberLog(str(member), int(last_entry)) for node, (member, last_entry) in found.items()}

@@ -1,8 +1,8 @@
-"""Define the messages between the service and the sentinel of one node. Each message is a line of JSON.
+"""The JSON-lines protocol between a node's daemon and its sentinel.
 
-The sentinel listens on a socket, and the service connects. The sentinel's first message is a `Report`, so that a new
-service knows the state that the former service left (design §2). `core.authority.messages` defines further messages of
-this connection. The sentinel loads this module, so this module uses only Python's standard library.
+The sentinel listens, and the daemon connects. The sentinel's first message is a `Report`, so that a restarted daemon
+learns the state that its predecessor left (design §2). `core.authority.messages` defines further messages. Standard
+library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -19,21 +19,21 @@ from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import MemberLog
 
 KEPT_PEERS = 128
-"""A report has a text of its own for each peer, and so many of them are kept: that of a resting peer rarely changes."""
+"""Size of the cache of serialized per-peer report entries. That of an idle peer rarely changes."""
 LINE_LIMIT_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """The service tells the sentinel that it does not hang."""
+    """The daemon's keepalive to the sentinel, which shows that it is not hung."""
 
 
 @dataclass(frozen=True, slots=True)
 class Peers:
-    """The service tells the sentinel the address of each node on each network, and the fabric address of each node.
+    """Tells the sentinel each node's address on each network, and its fabric address.
 
-    `metrics` has the metric of each network by name. The metrics determine the order in which networks are used. When a
-    path is lost, the sentinel reports the last `history_length` heartbeats on that path.
+    `metrics` has each network's metric by name, which determines the order of use. When a path is lost, the sentinel
+    reports its last `history_length` heartbeats.
     """
 
     addresses: dict[int, dict[str, str]]
@@ -44,10 +44,9 @@ class Peers:
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """The service tells the sentinel the timings of heartbeats. The length of the lease comes with each `Order`.
+    """Tells the sentinel the heartbeat timings. The lease duration comes with each `Order`.
 
-    `timings` apply within a subnet. `peers` has the heartbeat interval and the suspicion time (S) for each node, in
-    milliseconds.
+    `timings` apply within a subnet. `peers` has each node's heartbeat interval and suspicion time (S), in milliseconds.
     """
 
     timings: Timings
@@ -56,44 +55,42 @@ class Pace:
 
 @dataclass(frozen=True, slots=True)
 class Paths:
-    """The sentinel tells the service which paths to other nodes work.
-
-    The sentinel sends this message when a path is lost or works again, and every second.
-    """
+    """Tells the daemon which paths to other nodes work. Sent on every change and every second."""
 
     paths: tuple[PathState, ...]
     duplicate_nodes: tuple[int, ...] = ()
-    """The numbers of nodes that exist twice, because two machines say that they are this node."""
+    """Node numbers that two machines both claim."""
     stalled_services: tuple[int, ...] = ()
-    """The nodes whose services make no progress. In an upgrade, the previous service refuses this in a `Report`."""
+    """Nodes whose daemons have stalled. Not in `Report`, where the previous daemon would reject it during an
+    upgrade."""
 
 
 @dataclass(frozen=True, slots=True)
 class MemberProgress:
-    """The service tells the sentinel the last log entry of this node's database member.
+    """Tells the sentinel the last log entry of this node's etcd member.
 
-    The heartbeats carry this entry to the other nodes, which remember it.
+    Heartbeats carry it to the other nodes, which remember it.
     """
 
     log: MemberLog | None
     in_use: bool
-    """True if the database member runs and votes with this log."""
+    """True if the etcd member runs and votes with this log."""
     led: bool
-    """True if the database member follows a leader."""
+    """True if the etcd member has a leader."""
 
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatKeys:
-    """The service tells the sentinel that the file with the heartbeat keys has changed."""
+    """Tells the sentinel that the heartbeat key file has changed."""
 
 
 QUORUM_STORAGE: Final = "quorum"
-"""The name of the process that controls the quorum storage and runs the database member on this storage."""
+"""Name of the process that controls the quorum storage and runs the etcd member on it."""
 
 
 @dataclass(frozen=True, slots=True)
 class RunProcess:
-    """The service tells the sentinel to keep a process running with this command line, for example etcd."""
+    """Tells the sentinel to keep a process, such as etcd, running with this command line."""
 
     name: str
     argv: tuple[str, ...]
@@ -101,61 +98,58 @@ class RunProcess:
 
 @dataclass(frozen=True, slots=True)
 class RunHost:
-    """The service tells the sentinel to keep another resource host running, in addition to the shared resource host.
-
-    The message has no command line, because the sentinel knows the command line of resource hosts.
-    """
+    """Tells the sentinel to keep an additional resource host running. It knows the command line itself."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class RunConsole:
-    """The service tells the sentinel to keep the web console running, because a browser needs it."""
+    """Tells the sentinel to keep the web console running, because a browser needs it."""
 
 
 @dataclass(frozen=True, slots=True)
 class EndProcess:
-    """The service tells the sentinel to end a process and not to start it again."""
+    """Tells the sentinel to stop a process and not to restart it."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class RestartProcess:
-    """The service tells the sentinel to kill a process, if it runs, and to start it again at once."""
+    """Tells the sentinel to kill a process, if it runs, and to restart it immediately."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class CopyState:
-    """The service asks the sentinel to write its state to a file, so that another program can try to read it."""
+    """Tells the sentinel to dump its state to a file, so that another release can test reading it."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReplaceProgram:
-    """The service tells the sentinel to execute the program of another release, and then to restart the service."""
+    """Tells the sentinel to re-exec itself as another release, and then to restart the daemon."""
 
     python: str
-    """The path of the Python program of this release."""
+    """Path of that release's Python interpreter."""
     request: str
     """The id of the request to upgrade this node."""
 
 
 @dataclass(frozen=True, slots=True)
 class StateCopied:
-    """The sentinel answers `CopyState`, or tells the service why its program was not replaced."""
+    """The sentinel's response to `CopyState`, or the reason why it did not re-exec."""
 
     problem: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class CarryOutDrill:
-    """The service tells the sentinel to cause a failure on purpose (decision 0189).
+    """Tells the sentinel to inject a failure for a drill (decision 0189).
 
-    `crash` kills the processes of a resource, `kill` kills the whole node, and `isolate` blocks all packets from and to
-    the other nodes for `duration_ms`.
+    `crash` kills a resource's processes, `kill` kills the whole node, and `isolate` blocks all traffic from and to the
+    other nodes for `duration_ms`.
     """
 
     kind: str
@@ -165,11 +159,11 @@ class CarryOutDrill:
 
 @dataclass(frozen=True, slots=True)
 class ServiceEnds:
-    """The service tells the sentinel that it is about to end.
+    """Tells the sentinel that the daemon is about to exit.
 
-    If `stop_node` is True, the node has left the cluster, and the sentinel ends the remaining processes and itself. If
-    `archive_state` is not empty, the machine is no longer a node, and its state folder is renamed with this suffix.
-    If `restart` is True, the sentinel ends with the exit status that asks for a new start of the node.
+    With `stop_node`, the node has left the cluster, and the sentinel stops the remaining processes and exits. With
+    `archive_state`, the machine is no longer a node, and its state directory is renamed with this suffix. With
+    `restart`, the sentinel exits with the status that requests a restart of the node.
     """
 
     stop_node: bool
@@ -179,18 +173,18 @@ class ServiceEnds:
 
 @dataclass(frozen=True, slots=True)
 class StopNode:
-    """The sentinel tells the service to stop the node cleanly: move its groups away and leave the cluster."""
+    """Tells the daemon to stop the node cleanly: move its groups away and leave the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class Processes:
-    """The sentinel tells the service the names and pids of the running processes, at every change."""
+    """Tells the daemon the names and PIDs of the running processes, on every change."""
 
     running: dict[str, int]
     request: str = ""
-    """The id of the request for which the sentinel last replaced its program."""
+    """ID of the upgrade request for which the sentinel last re-executed itself."""
     cannot_suspend: str = ""
-    """Why this node ends all its groups when its lease expires; empty if it can suspend them."""
+    """Why this node kills all its groups when its lease expires. Empty if it can suspend them."""
 
 
 ToSentinel = (
@@ -216,7 +210,7 @@ ToService = Report | StopNode | Processes | Paths | StateCopied
 
 
 class BadLine(Exception):
-    """The other side broke the protocol, so the connection must be closed."""
+    """Raised if the peer violates the protocol. The connection must be closed."""
 
 
 def encode(message: ToSentinel | ToService) -> bytes:
@@ -231,7 +225,7 @@ class _Frozen(Protocol):
 def _fields(part: _Frozen) -> dict[str, object]:
     """Return the fields of a frozen dataclass by name, without copying their values.
 
-    `dataclasses.asdict` copies all values, which took a fifth of the sentinel's processor time.
+    `dataclasses.asdict` deep-copies, which took a fifth of the sentinel's CPU time.
     """
     fields = {name: getattr(part, name) for name in part.__slots__}
     if isinstance(part, Report):
@@ -362,7 +356,7 @@ def decode(line: bytes) -> ToSentinel | ToService:
 
 
 class Lines:
-    """Turns received bytes into messages, and keeps the beginning of an incomplete message."""
+    """Incrementally parses a byte stream into messages."""
 
     def __init__(self) -> None:
         self._rest = b""

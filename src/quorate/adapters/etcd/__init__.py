@@ -1,1 +1,1 @@
-"""Implements the port `Store` with etcd."""
+"""The etcd implementation of the `Store` port."""

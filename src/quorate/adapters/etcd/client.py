@@ -1,12 +1,11 @@
-"""A client for the API of etcd v3, with one typed method for each call that Quorate uses.
+"""A client for the etcd v3 API, with one typed method for each RPC that Quorate uses.
 
-The caller gives the endpoints, with the node's own member first. An endpoint that failed is asked last for a while. A
-call that may be repeated asks all endpoints in turn until its time is over. A call that may not be repeated asks each
-endpoint at most once. Such a call goes on to the next endpoint only if the failure proves that nothing was executed
-(`errors`).
+The caller supplies the endpoints, the local member first. A failed endpoint is tried last for a while. Idempotent calls
+are retried on all endpoints in turn until the timeout. Other calls try each endpoint at most once, and fail over to the
+next only if the error proves that nothing was executed (`errors`).
 
-Every request except `status` has the header `hasleader`: because of this header, a member without a leader refuses the
-request at once. Without the header, the member would keep the request until it finds a leader, and execute it late.
+Every request except `status` has the `hasleader` header, so a member without a leader rejects it immediately. Otherwise
+the member would queue the request until a leader is elected, and execute it late.
 """
 
 from __future__ import annotations
@@ -58,39 +57,37 @@ from quorate.adapters.etcd.protobuf import AnyMessage, Message, decode, encode
 from quorate.runtime.threads import in_thread
 
 _EMPTY_TRANSACTION = TxnRequest(failure=(RequestOp(request_delete_range=DeleteRangeRequest(b"\xff")),))
-"""A transaction that changes nothing.
+"""A no-op transaction that goes through Raft.
 
-The transaction has no conditions, so etcd takes its empty branch. Because the other branch contains a write, etcd still
-proposes the transaction to all members.
-"""
+It has no compares, so etcd takes the empty success branch. etcd still proposes it because the failure branch
+contains a write."""
 
 RETRY_PAUSE_S = 0.02
-"""The pause between two rounds over all endpoints, in seconds. Without a pause, refused connections would cause a busy
-loop."""
+"""Pause in seconds between two rounds over all endpoints, so that refused connections cause no busy loop."""
 
 LONG_PAUSE_S = 0.2
 LONG_FAILURE_LIMITS = 40
-"""If the database has failed for so many connection limits (10 s by default), each failure is followed by the long
-pause. No election and no takeover lasts that long."""
+"""After failing for this many connect timeouts (10 s by default), the client backs off to the long pause. No
+election or takeover lasts that long."""
 
 ADMIN_S = 5.0
-"""The time limit for changes of the members and for other rare calls, in seconds."""
+"""Timeout in seconds for membership changes and other rare calls."""
 
 DEFRAGMENT_S = 60.0
 
 LARGE_BYTES = 1 << 20
-"""An answer with more bytes than this number is decoded in a thread."""
+"""Response size above which decoding moves to a thread."""
 
 
 class EtcdClient:
     """Sends requests to the members of one etcd cluster.
 
-    Call `aclose` after use, or use the client as an asynchronous context manager. `endpoints` are URLs, the preferred
-    one first. `tls` contains this node's certificate and the authority to trust, and is required for https. Every
-    method may raise each kind of EtcdError, unless the description of the method says otherwise.
+    Call `aclose` after use, or use the client as an async context manager. `endpoints` are URLs, the preferred one
+    first. `tls` holds this node's certificate and the trusted CA, and is required for https. Unless stated otherwise,
+    every method may raise any EtcdError.
 
-    `connect_s` is `connect_limit_s` of the cluster's profile. The other limits that depend on the distance of the
-    members follow from it.
+    `connect_s` is the `connect_limit_s` of the cluster's profile. The other latency-dependent timeouts are derived from
+    it.
     """
 
     def __init__(
@@ -102,9 +99,9 @@ class EtcdClient:
         self._avoid_until: dict[str, float] = {}
         self._doubtful: frozenset[str] = frozenset()
         self._waits: dict[asyncio.Timeout, str] = {}
-        """The endpoint of each watch that waits for its next message, by the time limit with which the wait can end."""
+        """The endpoint of each watch that awaits its next message, keyed by the timeout that can interrupt it."""
         self._fails_since = self._failed_at = -math.inf
-        """The times of the first and the last of the failures that have followed each other without an answer."""
+        """Times of the first and last failure in the current run of consecutive failures."""
         self.tls = tls
         self._connections = Connections(tls, connect_s)
 
@@ -121,25 +118,25 @@ class EtcdClient:
         self._connections.close()
 
     def use_connect_limit(self, connect_s: float) -> None:
-        """Use another limit for new connections, and for the limits that follow from it."""
+        """Set the connect timeout, from which the other timeouts are derived."""
         self._connections.connect_s = connect_s
 
     @property
     def brief_s(self) -> float:
-        """The time limit for a small question on a new connection. A failed endpoint is asked last for this time."""
+        """Timeout for a small request on a new connection, and how long a failed endpoint is tried last."""
         return 4 * self._connections.connect_s
 
     @property
     def _attempt_s(self) -> float:
-        """The time limit for one attempt of a call that may be repeated, if another endpoint is left.
+        """Timeout for one attempt of an idempotent call, if there are other endpoints.
 
-        The limit is longer than an election. So such a call waits for a new leader, and does not change the endpoint.
+        It outlasts an election, so the call waits for the new leader instead of switching endpoints.
         """
         return 1.6 * self._connections.connect_s
 
     @property
     def retry_pause_s(self) -> float:
-        """The seconds that a caller should wait after a failure. The pause is longer while the database is lost."""
+        """Seconds that a caller should wait after a failure. The pause grows during a long etcd outage."""
         failed_s = self._failed_at - self._fails_since if self._has_just_failed() else 0.0
         return LONG_PAUSE_S if failed_s > LONG_FAILURE_LIMITS * self._connections.connect_s else RETRY_PAUSE_S
 
@@ -147,15 +144,12 @@ class EtcdClient:
         return asyncio.get_running_loop().time() - self._failed_at < 2 * self.brief_s
 
     async def use_tls(self, tls: ssl.SSLContext) -> None:
-        """Use this certificate and authority for new connections.
-
-        The present connections are closed, and their requests end with an error.
-        """
+        """Switch to a new TLS context. Existing connections are closed, and their requests fail."""
         former, self._connections, self.tls = self._connections, Connections(tls, self._connections.connect_s), tls
         former.close()
 
     def endpoints_by_preference(self) -> tuple[str, ...]:
-        """Return the endpoints in the order in which they should be asked now."""
+        """Return the endpoints in the order in which to try them now."""
         now = asyncio.get_running_loop().time()
 
         def sort_key(endpoint: str) -> tuple[bool, bool]:
@@ -164,12 +158,11 @@ class EtcdClient:
         return tuple(sorted(self._endpoints, key=sort_key))
 
     def use(self, endpoints: Sequence[str], doubtful: Iterable[str] = ()) -> None:
-        """Send all further requests to these endpoints, the preferred one first.
+        """Replace the list of endpoints, the preferred one first.
 
-        Requests that were already sent are not changed, but a watch of an endpoint that has become doubtful ends. The
-        `doubtful` endpoints are asked after all others, even after endpoints that have just failed. A silent machine
-        costs a request all its time. But an endpoint that has just refused because it had no leader may soon have a
-        leader.
+        Requests in flight are unaffected, but a watch on an endpoint that becomes `doubtful` is aborted. Those
+        endpoints are tried last, even after ones that have just failed: an unreachable machine uses up a request's
+        whole timeout, while a member that had no leader may soon have one.
         """
         self._endpoints = tuple(endpoint.rstrip("/") for endpoint in endpoints)
         self._doubtful = frozenset(endpoint.rstrip("/") for endpoint in doubtful)
@@ -179,11 +172,11 @@ class EtcdClient:
                 wait.reschedule(0.0)
 
     def _is_doubtful(self, endpoint: str) -> bool:
-        """Return True if another endpoint should be asked instead of this one."""
+        """Return True if this endpoint is suspect and another one is not."""
         return endpoint in self._doubtful and not self._doubtful.issuperset(self._endpoints)
 
     def avoid(self, endpoint: str) -> None:
-        """Ask this endpoint after all others for the next `brief_s` seconds."""
+        """Try this endpoint last for the next `brief_s` seconds."""
         self._avoid_until[endpoint] = asyncio.get_running_loop().time() + self.brief_s
 
     # Keys
@@ -193,8 +186,8 @@ class EtcdClient:
     ) -> TxnResponse:
         """Execute one transaction.
 
-        `repeatable` is True if a second execution does no harm. A repeatable transaction waits for each endpoint only
-        a part of its time; `attempt_s` can make this part longer.
+        Set `repeatable` if it is safe to retry. Each attempt then gets only part of the timeout; `attempt_s` can extend
+        that part.
         """
         return await self._ask(
             "KV/Txn", request, TxnResponse, timeout_s=timeout_s, repeatable=repeatable, attempt_s=attempt_s
@@ -205,16 +198,16 @@ class EtcdClient:
         return await self._ask("KV/Range", request, RangeResponse, timeout_s=timeout_s, repeatable=True)
 
     async def compact(self, revision: int, *, timeout_s: float = ADMIN_S) -> None:
-        """Delete the history before `revision`. Raises Refused if this history is already deleted."""
+        """Compact the history before `revision`. Raises Refused if it is already compacted."""
         request = CompactionRequest(revision)
         await self._ask("KV/Compact", request, Answered, timeout_s=timeout_s, repeatable=False)
 
     async def watch(self, endpoint: str, create: WatchCreate, *, silence_s: float) -> AsyncGenerator[WatchResponse]:
-        """Yield the messages of one watch on one endpoint.
+        """Yield the responses of one watch on one endpoint.
 
-        The end of the stream is always an error. Raises NoAnswer after `silence_s` without a message. Therefore the
-        watch must ask for progress messages that come more often. Raises NoAnswer at once if the endpoint becomes
-        doubtful: heartbeats notice a lost node earlier.
+        The end of the stream is always an error. Raises NoAnswer after `silence_s` without a message, so the watch must
+        request more frequent progress notifications. Also raises NoAnswer as soon as the endpoint becomes suspect,
+        because heartbeats detect a lost node earlier.
         """
         connections = self._connections
         connection, content = await connections.take(endpoint), bytearray()
@@ -231,7 +224,7 @@ class EtcdClient:
         raise problem_of(connection.headers) or NoAnswer("etcd ended the watch stream")
 
     async def _next_part(self, endpoint: str, connection: Connection, silence_s: float) -> bytes:
-        """Return the next part of a stream; nothing at its end. Raises NoAnswer if the endpoint is doubtful."""
+        """Return the next chunk of a stream, or b"" at its end. Raises NoAnswer if the endpoint is suspect."""
         try:
             async with asyncio.timeout(0.0 if self._is_doubtful(endpoint) else silence_s) as wait:
                 self._waits[wait] = endpoint
@@ -245,13 +238,13 @@ class EtcdClient:
     # Members and maintenance
 
     async def status(self, endpoint: str, *, timeout_s: float | None = None) -> Status:
-        """Return the status that one member reports about itself. A member without a leader answers, too."""
+        """Return one member's own status. Also works if the member has no leader."""
         return await self._post(
             endpoint, "Maintenance/Status", Empty(), Status, timeout_s or self.brief_s, with_leader=False
         )
 
     async def digest(self, endpoint: str, prefix: str, revision: int, *, timeout_s: float = ADMIN_S) -> str:
-        """Return a checksum of all keys with a prefix, from the member's own copy at one revision."""
+        """Return a hash of all keys under a prefix, from the member's local data at one revision."""
         start = prefix.encode()
         end = start[:-1] + bytes([start[-1] + 1])
         request = RangeRequest(start, end, revision=revision, serializable=True)
@@ -259,17 +252,15 @@ class EtcdClient:
         return await in_thread(_digest, answer)
 
     async def page(self, endpoint: str, path: str) -> str:
-        """Return a page of the member at that endpoint, such as `/metrics`."""
+        """GET an HTTP path such as `/metrics` from one member, and return the body."""
         return await self._connections.get(endpoint, path, self.brief_s)
 
     async def members(self, *, timeout_s: float = ADMIN_S) -> tuple[Member, ...]:
-        """Return all members of the cluster database.
+        """Return all etcd members, including every membership change acknowledged before this call.
 
-        The list includes every change of the members that was answered before this call. An endpoint lists only the
-        changes that it has applied, so its list may be old (etcd before 3.5 has no other list). Therefore the endpoint
-        first executes a transaction that changes nothing. The answer to this transaction proves that the endpoint has
-        applied all earlier changes. A database with the alarm CORRUPT executes no transaction, and the list of its
-        members does not change.
+        An endpoint lists only the changes that it has applied, so its list may be stale (etcd before 3.5 has no
+        linearizable list). Therefore it first executes a no-op transaction, which proves that it has caught up. With a
+        CORRUPT alarm etcd executes no transactions, and its membership does not change.
         """
         deadline = asyncio.get_running_loop().time() + timeout_s
         last: EtcdError = NotSent("no database member is known")
@@ -300,15 +291,15 @@ class EtcdClient:
         return await self._ask(call, request, MemberAddResponse, timeout_s=ADMIN_S, repeatable=False)
 
     async def promote_member(self, member_id: int) -> tuple[Member, ...]:
-        """Give a learner its vote. Raises Refused if the learner does not have all data yet."""
+        """Promote a learner to a voting member. Raises Refused if it has not caught up yet."""
         return await self._change_member("Cluster/MemberPromote", member_id)
 
     async def remove_member(self, member_id: int) -> tuple[Member, ...]:
-        """Remove a member for good. The folder of a removed member must never be used again."""
+        """Remove a member permanently. Its data directory must never be reused."""
         return await self._change_member("Cluster/MemberRemove", member_id)
 
     async def move_member(self, member_id: int, peer_urls: Sequence[str]) -> tuple[Member, ...]:
-        """Record the new address of a voter, never of a learner. It does no harm to repeat this call."""
+        """Update the peer URLs of a voting member, never of a learner. Idempotent."""
         request = MemberUpdateRequest(member_id, tuple(peer_urls))
         call = "Cluster/MemberUpdate"
         answer = await self._ask(call, request, MemberListResponse, timeout_s=ADMIN_S, repeatable=True)
@@ -319,14 +310,14 @@ class EtcdClient:
         return await self._alarm(AlarmRequest("GET"))
 
     async def withdraw_alarm(self, member_id: int, alarm: Literal["NOSPACE", "CORRUPT"]) -> tuple[Alarm, ...]:
-        """Withdraw one alarm after its cause was removed. It does no harm to repeat this call."""
+        """Disarm an alarm after its cause was fixed. Idempotent."""
         return await self._alarm(AlarmRequest("DEACTIVATE", member_id, alarm))
 
     async def defragment(self, endpoint: str) -> None:
-        """Free the unused disk space of one member. The member answers no requests during this time."""
+        """Defragment one member's database. The member serves no requests meanwhile."""
         await self._post(endpoint, "Maintenance/Defragment", Empty(), Answered, DEFRAGMENT_S)
 
-    # How a request is sent
+    # Sending requests
 
     async def _change_member(self, call: str, member_id: int) -> tuple[Member, ...]:
         request = MemberIdRequest(member_id)
@@ -365,7 +356,7 @@ class EtcdClient:
                     if error.is_final:
                         raise
                     self._fails_since, self._failed_at = self._fails_since if self._has_just_failed() else now(), now()
-                    self.avoid(endpoint)  # the caller's next call then asks another endpoint first
+                    self.avoid(endpoint)  # so the next call tries another endpoint first
                     if not (repeatable or error.proves_not_executed):
                         raise
                     last = error
@@ -376,7 +367,7 @@ class EtcdClient:
             if repeatable and left_s > pause_s:
                 await asyncio.sleep(pause_s)
                 continue
-            if pause_s == LONG_PAUSE_S:  # otherwise the caller would ask again at once
+            if pause_s == LONG_PAUSE_S:  # otherwise the caller would retry immediately
                 await asyncio.sleep(min(pause_s, left_s))
             raise last
 
@@ -394,7 +385,7 @@ class EtcdClient:
             endpoint, _path(call), encode(request), limit_s=timeout_s, with_leader=with_leader
         )
         if len(content) > LARGE_BYTES:
-            # The answer may contain a whole database, and decoding it in the event loop would block the event loop.
+            # The response may contain the whole store, and decoding it would block the event loop.
             return await in_thread(_decode, content, kind)
         return _decode(content, kind)
 

@@ -1,7 +1,7 @@
-"""Sends requests to the members of etcd by gRPC, over connections that stay open for further requests.
+"""A pool of keep-alive gRPC connections to etcd members.
 
-Each request has a connection of its own, like the requests of HTTP/1.1. So a large answer or a hanging watch never
-delays another request. No request is ever repeated here.
+Each connection carries one request at a time, as in HTTP/1.1, so a large response or a stalled watch never delays
+another request. Nothing is retried here.
 """
 
 from __future__ import annotations
@@ -18,42 +18,41 @@ from quorate.adapters.etcd.http2 import Connection, Headers
 from quorate.runtime.tasks import start_task
 
 CONNECT_S = 0.25
-"""The time limit for making one connection, handshake included, in seconds, if no profile says another one."""
+"""Default connect timeout in seconds, including the TLS handshake."""
 
 KEEP_S = 60.0
-"""The time after which an unused connection is closed, in seconds."""
+"""Seconds after which an idle connection is closed."""
 
 LATE_ANSWER_S = 2.0
-"""If a caller gives up, its connection waits so many seconds for the answer, and can then carry another request.
+"""Seconds that a connection waits for the response after its caller gave up, so that it can be reused.
 
-A handshake costs as much as several requests. So a slow member would get slower with each request that it answers late.
-"""
+A handshake costs as much as several requests. Without reuse, each late response would make a slow member slower."""
 
 LATE_HANDSHAKE_S = 4.0
-"""A handshake goes on for so many more seconds if its caller gives up. Otherwise a busy member would finish none."""
+"""Seconds that a handshake continues after its caller gave up. Otherwise a busy member would complete none."""
 
 _PREFIX_BYTES = 5
-"""gRPC puts one byte for the compression, which is never used, and the length before each message."""
+"""Size of the gRPC message prefix: a compression flag (never set) and the length."""
 
 
 class Connections:
-    """The connections of one client. With `tls`, each member must have a certificate of the trusted authority."""
+    """The connection pool of one client. With `tls`, members need a certificate from the trusted CA."""
 
     def __init__(self, tls: ssl.SSLContext | None, connect_s: float = CONNECT_S) -> None:
         self._tls, self.connect_s = tls, connect_s
         self._is_closed = False
         self._used = set[Connection]()
         self._unused: list[tuple[float, str, Connection]] = []
-        """The connections that wait for a request, with the time of their last request and their endpoints."""
+        """Idle connections, each with the time of its last request and its endpoint."""
         self._late: dict[Connection, tuple[str, asyncio.TimerHandle]] = {}
-        """The connections whose callers have given up, each with its endpoint, and the end of its wait."""
+        """Connections whose callers gave up, each with its endpoint and the timer that ends its wait."""
         self._handshakes: dict[asyncio.Task[Connection], str] = {}
         """The endpoint of each handshake whose caller has given up."""
         if tls is not None:
             tls.set_alpn_protocols(["h2"])
 
     def close(self) -> None:
-        """Close all connections. Their requests end with an error."""
+        """Close all connections. Requests in flight fail."""
         self._is_closed = True
         for opening in [one for one in self._handshakes if one.cancel()]:
             del self._handshakes[opening]
@@ -64,7 +63,7 @@ class Connections:
         self._unused.clear()
 
     async def take(self, endpoint: str, limit_s: float = math.inf) -> Connection:
-        """Return a connection to an endpoint for one request. Raises NotSent. Pass the connection to `give_back`."""
+        """Acquire a connection for one request; release it with `give_back`. Raises NotSent."""
         for answered in [one for one in self._late if one.is_free]:
             self._end_wait(answered)
         for number in range(len(self._unused) - 1, -1, -1):
@@ -78,13 +77,13 @@ class Connections:
         try:
             async with asyncio.timeout(min(limit_s, self.connect_s)):
                 connection = await self._connect(endpoint)
-        except OSError as error:  # also a TLS error, and the end of the time
+        except OSError as error:  # includes TLS errors and timeouts
             raise NotSent(describe_error(error)) from error
         self._used.add(connection)
         return connection
 
     async def _connect(self, endpoint: str) -> Connection:
-        """Wait for a handshake that another caller has left, or else make a new connection. Raises OSError."""
+        """Adopt a handshake that another caller abandoned, or open a new connection. Raises OSError."""
         reached = asyncio.Event()
         if opening := next((one for one, other in self._handshakes.items() if other == endpoint), None):
             del self._handshakes[opening]
@@ -100,7 +99,7 @@ class Connections:
             elif reached.is_set() and not self._is_closed:
                 self._handshakes[opening] = endpoint
             else:
-                opening.cancel()  # the kernel would repeat a lost packet only after a second
+                opening.cancel()  # the kernel would retransmit a lost SYN only after a second
             raise
         return opening.result()
 
@@ -119,7 +118,7 @@ class Connections:
             self._keep_if_free(endpoint, opening.result())
 
     def give_back(self, endpoint: str, connection: Connection) -> None:
-        """Keep a connection for further requests, if its request has ended or ends soon."""
+        """Return a connection to the pool, if its request has finished or may finish soon."""
         self._used.discard(connection)
         if connection.awaits_answer and not self._is_closed:
             timer = asyncio.get_running_loop().call_later(LATE_ANSWER_S, self._end_wait, connection)
@@ -142,7 +141,7 @@ class Connections:
             self._unused.pop(0)[2].close()
 
     async def ask(self, endpoint: str, path: str, message: bytes, *, limit_s: float, with_leader: bool = True) -> bytes:
-        """Send one message, and return the message of the answer. Raises EtcdError."""
+        """Make a unary gRPC call, and return the response message. Raises EtcdError."""
         request_headers = head(endpoint, path, with_leader=with_leader)
         headers, content = await self._exchange(endpoint, request_headers, frame(message), limit_s)
         problem = problem_of(headers)
@@ -153,9 +152,9 @@ class Connections:
         return content[_PREFIX_BYTES:]
 
     async def get(self, endpoint: str, path: str, limit_s: float) -> str:
-        """Return a page of the member's HTTP server. Without TLS, etcd has this server only for HTTP/1.1.
+        """GET a path from the member's HTTP server, and return the body. Raises EtcdError.
 
-        Raises EtcdError.
+        Without TLS, etcd serves these paths only over HTTP/1.1.
         """
         headers, content = await self._exchange(endpoint, head(endpoint, path, method="GET"), b"", limit_s)
         if headers.get(":status") != "200":
@@ -173,7 +172,7 @@ class Connections:
                 answer = await connection.read_all()
                 return connection.headers, answer
         except OSError as error:
-            self._close_unused(endpoint, began_at)  # only a newer answer proves that the member is there
+            self._close_unused(endpoint, began_at)  # only a newer response proves that the member is alive
             raise NoAnswer(describe_error(error)) from error
         finally:
             self.give_back(endpoint, connection)
@@ -196,12 +195,12 @@ def head(endpoint: str, path: str, *, with_leader: bool = True, method: str = "P
 
 
 def frame(message: bytes) -> bytes:
-    """Return a message as the content of a request."""
+    """Add the gRPC length prefix to a message."""
     return b"\0" + len(message).to_bytes(4) + message
 
 
 def take_message(content: bytearray) -> bytes | None:
-    """Remove the first message from the content of an answer, and return it. Return None if it is not complete."""
+    """Pop the first gRPC message from a response buffer. Return None if it is incomplete."""
     end = _PREFIX_BYTES + int.from_bytes(content[1:_PREFIX_BYTES])
     if len(content) < max(end, _PREFIX_BYTES):
         return None
@@ -211,7 +210,7 @@ def take_message(content: bytearray) -> bytes | None:
 
 
 def problem_of(headers: Mapping[str, str]) -> EtcdError | None:
-    """Return the error with which an answer has ended, or None if the request was successful."""
+    """Return the error in the gRPC status of a response, or None on success."""
     code = headers.get("grpc-status", "")
     if not code.isdecimal():
         return NoAnswer(f"HTTP status {headers.get(':status')} without an answer of etcd")
@@ -219,5 +218,5 @@ def problem_of(headers: Mapping[str, str]) -> EtcdError | None:
 
 
 def describe_error(error: Exception) -> str:
-    """Return the type and the text of an error."""
+    """Format an exception as its type and message."""
     return f"{type(error).__name__}: {error}" if str(error) else type(error).__name__

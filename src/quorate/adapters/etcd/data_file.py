@@ -1,9 +1,9 @@
-"""Read the data file of a member that does not run, and copy it for a new etcd cluster.
+"""Read the backend database of a stopped etcd member, and copy it for a new etcd cluster.
 
-The file `member/snap/db` has the format of bbolt, version 2, in every release of etcd 3. It is a tree of pages, whose
-root lists the buckets. Only its first two pages have a checksum.
+In every etcd 3 release, `member/snap/db` is a bbolt version 2 file: a tree of pages whose root lists the buckets. Only
+the two meta pages have a checksum.
 
-The file is not mapped into memory: on a storage that hangs, a page fault would stop all threads of the process.
+The file is not mmapped: on stalled storage, a page fault would block all threads of the process.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from quorate.adapters.etcd.log_end import UnreadableLog, has_taken_other_id, rea
 from quorate.files.paths import flush_folder, make_folder
 
 _PAGE: Final = struct.Struct("=QHHI")
-"""Number, kind, count of elements, further pages."""
+"""Page header: ID, flags, element count, overflow pages."""
 _META: Final = struct.Struct("=III4xQ24xQ")
 """Magic number, version, page size, root page, transaction."""
 _BRANCH_ELEMENT: Final = struct.Struct("=8xQ")
@@ -34,7 +34,7 @@ _APPLIED: Final = b"consistent_index"
 
 
 class UnreadableData(Exception):
-    """Raised if the data file is missing or damaged."""
+    """Raised if the data file is missing or corrupt."""
 
 
 def data_file(data_dir: Path) -> Path:
@@ -43,15 +43,15 @@ def data_file(data_dir: Path) -> Path:
 
 
 def read_applied_entry(data_dir: Path) -> int:
-    """Return the number of the last log entry whose changes are in the data file. Raises UnreadableData."""
+    """Return the index of the last Raft entry applied to the data file. Raises UnreadableData."""
     with _opened(data_file(data_dir)) as tree:
         return tree.unpack(_NUMBER, tree.values(tree.bucket(b"meta"))[_APPLIED])[0]
 
 
 def has_wrong_log(data_dir: Path, member: str = "") -> bool:
-    """Return True if the data file has changes that the log lacks. etcd would skip as many new entries.
+    """Return True if the data file is ahead of the WAL, so that etcd would skip new entries.
 
-    With the id of a `member`, also return True if the log is that of another member.
+    Given a `member` ID, also return True if the WAL belongs to another member.
     """
     try:
         end = read_log_end(data_dir)
@@ -59,11 +59,11 @@ def has_wrong_log(data_dir: Path, member: str = "") -> bool:
             return True
         return end is not None and read_applied_entry(data_dir) > end.last_entry
     except (UnreadableLog, UnreadableData):
-        return False  # etcd reports such damage when it starts
+        return False  # etcd reports such corruption when it starts
 
 
 def copy_for_new_cluster(source: Path, target: Path) -> None:
-    """Create the data directory `target` with all keys and revisions of `source`, but without members and log.
+    """Create the data directory `target` with the keys and revisions of `source`, but no members or WAL.
 
     `etcdutl snapshot restore` makes the same changes. Raises UnreadableData and OSError.
     """

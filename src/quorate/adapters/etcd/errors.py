@@ -1,14 +1,13 @@
-"""The errors of a call to etcd, and which of them prove that the request was not executed.
+"""Errors of etcd calls, and which of them prove that the request was not executed.
 
     EtcdError
     ├── NotSent     no byte of the request was sent; proves that nothing was executed
-    ├── NoAnswer    the request may have been sent, and no usable answer came back; proves nothing
-    └── Refused     etcd answered with an error; a few of these errors prove that nothing was executed
+    ├── NoAnswer    the request may have been sent, but no usable response arrived; proves nothing
+    └── Refused     etcd returned an error; a few of these prove that nothing was executed
 
-The list NOT_EXECUTED comes from the code that executes a transaction in etcd 3.4 to 3.6. After etcd has handed a
-proposal to raft, no error proves that the proposal was not executed. The proposal may still be committed, long after
-the answer. Errors that prove nothing are "request timed out" in all its forms, "leader changed", "server stopped",
-"request cancelled" and a closed connection inside etcd.
+NOT_EXECUTED is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to Raft, no error
+proves anything: the proposal may still commit long after the response. This applies to "request timed out" in all its
+forms, "leader changed", "server stopped", "request cancelled" and a closed connection inside etcd.
 """
 
 from __future__ import annotations
@@ -22,15 +21,13 @@ NOT_EXECUTED = frozenset(
         "raft proposal dropped",  # raft refused the proposal before it reached the log or another member
     }
 )
-"""The error messages of etcd that prove that the request was not executed. After such an answer, another endpoint may
-be asked."""
+"""etcd error messages that prove that the request was not executed, so another endpoint may be tried."""
 
 CANCELLED, UNKNOWN, INVALID_ARGUMENT, DEADLINE_EXCEEDED, OUT_OF_RANGE, UNAVAILABLE = 1, 2, 3, 4, 11, 14
-"""The gRPC codes of errors that Quorate distinguishes.
+"""The gRPC status codes that Quorate distinguishes.
 
-CANCELLED, UNKNOWN, DEADLINE_EXCEEDED and UNAVAILABLE concern only the member that was asked. With every other code, all
-members would give the same answer.
-"""
+CANCELLED, UNKNOWN, DEADLINE_EXCEEDED and UNAVAILABLE are specific to one member. For any other code, all members
+would respond alike."""
 
 _OF_ONE_MEMBER = frozenset({CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, UNAVAILABLE})
 
@@ -40,21 +37,21 @@ class EtcdError(Exception):
 
     proves_not_executed = False
     is_final = False
-    """True if every other endpoint would give the same answer."""
+    """True if every other endpoint would return the same error."""
 
 
 class NotSent(EtcdError):
-    """Raised if no connection to etcd could be made, so that etcd did not get the request."""
+    """Raised if the connection attempt failed, so etcd never received the request."""
 
     proves_not_executed = True
 
 
 class NoAnswer(EtcdError):
-    """Raised if etcd did not answer in time, the connection broke, or the answer did not come from etcd."""
+    """Raised on a timeout, a broken connection, or a response that is not from etcd."""
 
 
 class Refused(EtcdError):
-    """Raised if etcd answered with an error. `code` is its gRPC code, and `message` its text."""
+    """Raised if etcd returned an error, with the gRPC status `code` and `message`."""
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(f"{message} (code {code})")
@@ -65,12 +62,12 @@ class Refused(EtcdError):
 
     @property
     def alarm(self) -> str | None:
-        """The alarm because of which etcd refused the request: NOSPACE, CORRUPT, or None if it had another reason."""
+        """The alarm that made etcd reject the request: NOSPACE, CORRUPT or None."""
         if "database space exceeded" in self.message:
             return "NOSPACE"
         return "CORRUPT" if "corrupt cluster" in self.message else None
 
     @property
     def blames_request(self) -> bool:
-        """True if the request itself is wrong: too large, too many operations, wrong form or revision."""
+        """True if the request itself is invalid: too large, too many operations, malformed or a bad revision."""
         return self.code in {INVALID_ARGUMENT, OUT_OF_RANGE} or "message larger than max" in self.message

@@ -1,6 +1,6 @@
-"""One HTTP/2 connection to a server, for one request at a time. The library h2 knows the protocol (RFC 9113).
+"""An HTTP/2 client connection, built on the h2 library (RFC 9113).
 
-With one request at a time, no large answer delays another answer (decision 0200).
+It carries one request at a time, so a large response never delays another (decision 0200).
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ from h2.settings import SettingCodes, Settings
 Headers = Sequence[tuple[str, str]]
 
 _WINDOW_BYTES: Final = 1 << 24
-"""How many bytes the server may send before the client has received them."""
+"""Size of the client's flow-control window."""
 
 _FIRST_WINDOW_BYTES: Final = (1 << 16) - 1
-"""The window that every connection has at first."""
+"""HTTP/2's initial flow-control window."""
 
 _UNREAD_BYTES: Final = 1 << 20
-"""If more bytes of a stream are unread, the connection receives nothing until they are read."""
+"""High-water mark of unread bytes, above which reading is paused."""
 
 _CONFIGURATION: Final = H2Configuration(
     header_encoding="utf-8",
@@ -42,7 +42,7 @@ _CONFIGURATION: Final = H2Configuration(
     validate_inbound_headers=False,
     normalize_inbound_headers=False,
 )
-"""The checks of headers protect programs that pass headers on. This client only looks for the status in them."""
+"""Header validation protects proxies. It is off because this client reads only the status."""
 
 
 class Connection(asyncio.Protocol):
@@ -50,7 +50,7 @@ class Connection(asyncio.Protocol):
 
     def __init__(self) -> None:
         self.headers: Mapping[str, str] = {}
-        """The last headers of the answer. Those of gRPC's result come after the content."""
+        """The most recent response headers. The gRPC status arrives in trailers, after the body."""
         self._http = H2Connection(_CONFIGURATION)
         settings = {SettingCodes.ENABLE_PUSH: 0, SettingCodes.INITIAL_WINDOW_SIZE: _WINDOW_BYTES}
         self._http.local_settings = Settings(client=True, initial_values=settings)
@@ -69,9 +69,9 @@ class Connection(asyncio.Protocol):
 
     @classmethod
     async def open(cls, host: str, port: int, tls: ssl.SSLContext | None, reached: asyncio.Event) -> Connection:
-        """Connect to a server. `reached` is set when its machine has answered, before the handshake. Raises OSError.
+        """Connect to a server, and set `reached` between the TCP and TLS handshakes. Raises OSError.
 
-        With `tls`, the server must prove that it is `host`, and `tls` must offer the protocol h2.
+        With `tls`, the server's certificate must match `host`, and `tls` must offer h2 by ALPN.
         """
 
         def make() -> Connection:
@@ -88,16 +88,16 @@ class Connection(asyncio.Protocol):
 
     @property
     def awaits_answer(self) -> bool:
-        """Return True if a whole request was sent, and its answer can still come."""
+        """Return True if the request was sent completely and its response is still pending."""
         return not (self._ended or self._has_more or self._unsent or self._problem or self._is_last_request)
 
     def close(self) -> None:
-        """Close the connection at once. Its request ends with an error."""
+        """Abort the connection. A request in flight fails."""
         self._fail("the connection was closed")
 
     def send(self, headers: Headers, content: bytes, *, more: bool = False) -> None:
-        """Send a request. With `more`, the request does not end, because the answers of a watch would end with it."""
-        if self._content and self._transport is not None:  # nobody has read the last answer, which came late
+        """Send a request. With `more`, leave the stream open, because closing it would end a watch."""
+        if self._content and self._transport is not None:  # a late response was never read
             self._transport.resume_reading()
         self._stream = self._http.get_next_available_stream_id()
         self._content, self._ended = bytearray(), False
@@ -121,7 +121,7 @@ class Connection(asyncio.Protocol):
             self._transport.write(data)
 
     async def read_all(self) -> bytes:
-        """Return the whole content of the answer."""
+        """Return the whole response body."""
         self._reads_all = True
         try:
             while not self._ended:
@@ -132,9 +132,9 @@ class Connection(asyncio.Protocol):
         return bytes(content)
 
     async def read(self) -> bytes:
-        """Return the next part of the content; nothing at its end.
+        """Return the next chunk of the body, or b"" at its end.
 
-        Raises ConnectionError also if the server wants to end the connection: a stream of answers may have no end.
+        Also raises ConnectionError after a GOAWAY, because a streaming response may never end.
         """
         while not (self._content or self._ended):
             if self._is_last_request:
@@ -164,17 +164,17 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
         self._wake()
 
-    # What asyncio calls
+    # asyncio.Protocol callbacks
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:  # type: ignore[explicit-override]
-        """Send what a client sends first."""
+        """Send the connection preface, and enlarge the flow-control window."""
         self._transport = cast("asyncio.Transport", transport)
         self._http.initiate_connection()
         self._http.increment_flow_control_window(_WINDOW_BYTES - _FIRST_WINDOW_BYTES)
         self._write()
 
     def connection_lost(self, exc: Exception | None) -> None:  # type: ignore[explicit-override]
-        """End the present request with an error."""
+        """Fail the current request."""
         self._fail(f"the connection broke: {exc}" if exc is not None else "the server closed the connection")
 
     def data_received(self, data: bytes) -> None:  # type: ignore[explicit-override]
@@ -182,9 +182,9 @@ class Connection(asyncio.Protocol):
         try:
             for event in self._http.receive_data(data):
                 self._receive(event)
-            if self._unsent and not self._ended:  # etcd can refuse a request that it has not read completely
+            if self._unsent and not self._ended:  # etcd can reject a request before reading all of it
                 self._send_content()
-        except (H2Error, ValueError) as error:  # ValueError: headers that are no text
+        except (H2Error, ValueError) as error:  # ValueError: undecodable headers
             self._fail(f"the server breaks the rules of HTTP/2: {error}")
             return
         self._write()
@@ -207,8 +207,8 @@ class Connection(asyncio.Protocol):
                 self._ended = True
                 self._wake()
             case StreamReset(stream_id=stream) if self._ended or stream != self._stream:
-                pass  # the answer is complete, and the server wants no more of its request (RFC 9113, section 8.1)
+                pass  # the response is complete, and the server declines the rest of the request (RFC 9113, 8.1)
             case StreamReset(error_code=code):
                 self._fail(f"the server ended the request (HTTP/2 error {int(code)})")
             case _:
-                pass  # nothing that a client must do, or h2 has done it
+                pass  # needs no action, or h2 has handled it

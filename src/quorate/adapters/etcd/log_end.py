@@ -1,9 +1,8 @@
-"""Read the last entry in a member's log from the files on its disk, while the member does not run.
+"""Find the last Raft entry in the WAL files of a stopped etcd member.
 
-etcd keeps its log in `member/wal`. Each record has a length, a kind and data (protocol buffers, packages `walpb` and
-`raftpb` of etcd, unchanged from 3.0 to 3.6). This module reads only three kinds of records: the member's id, the
-snapshots that it received from other members, and the entries. The files of the log are allocated in advance and filled
-with zeros, so a length of zero marks the end of the log.
+The WAL is in `member/wal`. Each record has a length, a type and data (etcd's protobuf packages `walpb` and `raftpb`,
+unchanged from 3.0 to 3.6). Only three record types are read: metadata with the member ID, snapshots received from other
+members, and entries. WAL files are preallocated with zeros, so a zero length marks the end.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from quorate.model.quorum.member_log import MemberLog
 
 _LENGTH: Final = struct.Struct("<Q")
 _METADATA, _ENTRY, _SNAPSHOT = b"\x08\x01", b"\x08\x02", b"\x08\x05"
-"""The first bytes of a record: its first field is its kind."""
+"""Record prefixes: the first field is the record type."""
 _FILE_SIZE: Final = 64_000_000
 _SIZE_MASK: Final = (1 << 56) - 1
 _PADDED: Final = 1 << 63
@@ -41,11 +40,11 @@ class _Snapshot(Message, frozen=True):
 
 
 class UnreadableLog(Exception):
-    """Raised if the files are not the log of a member. The member itself reports the details when it starts."""
+    """Raised if the WAL cannot be parsed. etcd reports the details when it starts."""
 
 
 def read_log_end(data_dir: Path) -> MemberLog | None:
-    """Return the member's id and its newest log entry, or None if it has no log yet. Raises UnreadableLog."""
+    """Return the member ID and last log index, or None if there is no WAL yet. Raises UnreadableLog."""
     try:
         found = None
         for path in sorted((data_dir / "member" / "wal").glob("*.wal"), reverse=True):
@@ -58,16 +57,16 @@ def read_log_end(data_dir: Path) -> MemberLog | None:
 
 
 def has_taken_other_id(end: MemberLog | None, member: str) -> bool:
-    """Return True if a new member runs under another id than `member` (hexadecimal). It never gets an entry then.
+    """Return True if a new member runs with an ID other than `member` (hex), and so never gets an entry.
 
-    A new member asks a peer for its id. While a peer restarts, it replays its log, and lists members of the past.
+    A new member gets its ID from a peer, and a restarting peer lists past members while it replays its WAL.
     """
     return end is not None and end.member != member and not end.last_entry
 
 
 def _end_of(path: Path) -> MemberLog | None:
-    """Return the member's id and the newest entry in one file of the log. The entry is 0 if the file has none yet."""
-    newest: dict[bytes, bytes] = {}  # a later entry replaces one with the same number that had no majority
+    """Return the member ID and last log index in one WAL file. The index is 0 if it has no entry yet."""
+    newest: dict[bytes, bytes] = {}  # a later entry overwrites an uncommitted one with the same index
     received = 0
     with path.open("rb") as file:
         if not file.peek(1):
@@ -83,7 +82,7 @@ def _end_of(path: Path) -> MemberLog | None:
 
 
 def _records(file: BinaryIO) -> Iterator[bytes]:
-    """Yield every record of a file. Leave out a last record that a power failure has cut off."""
+    """Yield the records of a WAL file, skipping a final record torn by a power failure."""
     while len(length := file.read(_LENGTH.size)) == _LENGTH.size:
         (field,) = _LENGTH.unpack(length)
         size = field & _SIZE_MASK

@@ -12,7 +12,7 @@ from quorate.adapters.etcd.protobuf import Message
 
 
 class Header(Message, frozen=True):
-    """The header of every answer of etcd. `revision` is the revision of the whole database."""
+    """The header of every etcd response. `revision` is the store's current revision."""
 
     cluster_id: Annotated[int, 1] = 0
     member_id: Annotated[int, 2] = 0
@@ -20,7 +20,7 @@ class Header(Message, frozen=True):
 
 
 class Answered(Message, frozen=True):
-    """An answer of which Quorate uses only the header."""
+    """A response of which only the header is used."""
 
     header: Annotated[Header, 1] = Header()
 
@@ -49,7 +49,7 @@ class RangeRequest(Message, frozen=True):
     revision: Annotated[int, 4] = 0
     """The revision at which the range is read. 0 means now."""
     serializable: Annotated[bool, 7] = False
-    """True if the member answers from its own copy, which may be old, and for which no other member must run."""
+    """True for a serializable read: served locally, possibly stale, and without quorum."""
 
 
 class RangeResponse(Message, frozen=True):
@@ -91,7 +91,7 @@ class RequestOp(Message, frozen=True):
 
 
 class ResponseOp(Message, frozen=True):
-    """The answer to one operation of a transaction. The answer to a write has no content."""
+    """The response to one operation of a transaction. It is empty for a write."""
 
     response_range: Annotated[RangeResponse | None, 1] = None
 
@@ -108,10 +108,9 @@ class TxnRequest(Message, frozen=True):
 
 
 class TxnResponse(Message, frozen=True):
-    """The answer to a transaction.
+    """The response to a transaction.
 
-    `succeeded` is True if every condition was met. `responses` are the answers to the executed operations, in their
-    order.
+    `succeeded` is True if all compares held. `responses` are the results of the executed operations, in order.
     """
 
     header: Annotated[Header, 1] = Header()
@@ -120,7 +119,7 @@ class TxnResponse(Message, frozen=True):
 
 
 class CompactionRequest(Message, frozen=True):
-    """Delete the history before `revision`."""
+    """Compact the history before `revision`."""
 
     revision: Annotated[int, 1]
 
@@ -129,10 +128,7 @@ class CompactionRequest(Message, frozen=True):
 
 
 class WatchCreate(Message, frozen=True):
-    """Ask for the events of a range of keys from `start_revision` on.
-
-    With `fragment`, etcd may split a large answer.
-    """
+    """Watch a key range from `start_revision`. With `fragment`, etcd may split a large response."""
 
     key: Annotated[bytes, 1]
     range_end: Annotated[bytes, 2]
@@ -142,7 +138,7 @@ class WatchCreate(Message, frozen=True):
 
 
 class WatchRequest(Message, frozen=True):
-    """The request that begins a watch. Quorate sends no other request on its stream."""
+    """The request that creates a watch. Quorate sends nothing else on its stream."""
 
     create_request: Annotated[WatchCreate, 1]
 
@@ -155,7 +151,7 @@ class Event(Message, frozen=True):
 
 
 class WatchResponse(Message, frozen=True):
-    """One message of a watch stream: the watch was created or cancelled, events, or, without any of these, progress."""
+    """One message of a watch stream: creation, cancellation, events, or else a progress notification."""
 
     header: Annotated[Header, 1] = Header()
     created: Annotated[bool, 3] = False
@@ -184,7 +180,7 @@ class Status(Message, frozen=True):
 
 
 class Member(Message, frozen=True):
-    """One member of the cluster database. A member that was added but never started has no name."""
+    """An etcd member. It has no name if it was added but never started."""
 
     id: Annotated[int, 1] = 0
     name: Annotated[str, 2] = ""
@@ -194,21 +190,21 @@ class Member(Message, frozen=True):
 
 
 class MemberListResponse(Message, frozen=True):
-    """All members of the cluster database, both voters and learners."""
+    """All etcd members, both voters and learners."""
 
     header: Annotated[Header, 1] = Header()
     members: Annotated[tuple[Member, ...], 2] = ()
 
 
 class MemberAddRequest(Message, frozen=True):
-    """Add a voter, or with `isLearner` a member that gets all data but has no vote."""
+    """Add a voting member, or with `isLearner` a non-voting one."""
 
     peerURLs: Annotated[tuple[str, ...], 1]  # noqa: N815
     isLearner: Annotated[bool, 2] = False  # noqa: N815
 
 
 class MemberAddResponse(Message, frozen=True):
-    """The answer to the addition of a member: the new member, and the list of all members."""
+    """The newly added member, and the list of all members."""
 
     header: Annotated[Header, 1] = Header()
     member: Annotated[Member, 2] = Member()
@@ -216,13 +212,13 @@ class MemberAddResponse(Message, frozen=True):
 
 
 class MemberIdRequest(Message, frozen=True):
-    """Remove the member with this id, or give it its vote."""
+    """Remove or promote the member with this ID."""
 
     id: Annotated[int, 1]
 
 
 class MemberUpdateRequest(Message, frozen=True):
-    """Give the member with this id another address."""
+    """Update the peer URLs of a member."""
 
     id: Annotated[int, 1]
     peerURLs: Annotated[tuple[str, ...], 2]  # noqa: N815
@@ -236,7 +232,7 @@ class Alarm(Message, frozen=True):
 
 
 class AlarmRequest(Message, frozen=True):
-    """List all alarms of etcd, or withdraw one of them."""
+    """List all etcd alarms, or disarm one."""
 
     action: Annotated[Literal["GET", "ACTIVATE", "DEACTIVATE"], 1]
     memberID: Annotated[int, 2] = 0  # noqa: N815

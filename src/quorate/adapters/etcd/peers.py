@@ -1,8 +1,7 @@
-"""Ask the peer port of an etcd member if the member runs, and which members it knows.
+"""Query the peer port of an etcd member (with mutual TLS) for its liveness and its member list.
 
-A list of members comes from one member alone and may be old. Decisions that use this list must not rely on it. A
-witness host without a running member answers on the same port with a `WitnessStatus`. All requests to a peer port use
-mutual TLS.
+The list is one member's view and may be stale, so decisions must not rely on it. A witness host without a running
+member responds on the same port with a `WitnessStatus`.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from quorate.model.etcd_versions import dotted, numbers
 from quorate.model.quorum.witness_host import WitnessStatus
 
 LIMIT_S: Final = 1.0
-"""The limit for each of the three round trips of a request. It is longer than `connect_limit_s` of every profile."""
+"""Timeout for each of a request's three round trips. It exceeds the `connect_limit_s` of every profile."""
 MOST_BYTES: Final = 1 << 20
 
 
@@ -40,25 +39,25 @@ _LIST: Final = msgspec.json.Decoder(tuple[_PeerMember, ...])
 
 
 class PeerUnreachable(Exception):
-    """Raised if no peer of this cluster answers at an address."""
+    """Raised if no peer of this cluster responds at an address."""
 
 
 class PeerAnswer(LocalValue):
-    """The answer of a running member, or of a witness host on which no member runs.
+    """The response of a running member, or of a witness host without one.
 
-    `witness_message` is the text of the witness host. `certificate` is the certificate of the machine, as DER.
+    `witness_message` is the witness host's status text. `certificate` is the peer's certificate in DER.
     """
 
     runs: bool
     etcd: str = ""
-    """The version of etcd with which the member runs."""
+    """The member's etcd version."""
     witness_message: str = ""
     certificate: bytes = b""
     members: tuple[str, ...] | None = None
-    """The members that `witness_message` is about; None if the witness host does not say it."""
+    """The members that `witness_message` refers to, or None if the witness host does not report them."""
 
     def lacks_data_of(self, member: str) -> bool:
-        """Return True if the witness host cannot run this member. An answer can be older than the member."""
+        """Return True if the witness host lacks the data to run this member. A response can predate the member."""
         is_meant = bool(member) if self.members is None else member in self.members
         return self.witness_message == "lacks data" and is_meant
 
@@ -67,17 +66,17 @@ class Peers:
     """Sends requests to the peer ports of members. Call `aclose` after use."""
 
     def __init__(self, tls: ssl.SSLContext) -> None:
-        from quorate.runtime.http_clients import HttpClient  # most nodes ask no peer port, and should start fast
+        from quorate.runtime.http_clients import HttpClient  # lazy, for startup time: most nodes never need it
 
         self._client = HttpClient(tls)
 
     async def aclose(self) -> None:
         """Close every connection to a peer port."""
         await self._client.aclose()
-        await asyncio.sleep(0)  # the event loop needs one more round to end closed connections
+        await asyncio.sleep(0)  # the event loop needs one more iteration to close the transports
 
     async def ask(self, address: str) -> PeerAnswer:
-        """Ask the peer at `host:port` if it runs, and return its answer. Raises PeerUnreachable."""
+        """Check whether an etcd member runs at `host:port`. Raises PeerUnreachable."""
         content, certificate = await self._get(f"https://{address}/version")
         return replace(read_answer(content), certificate=certificate)
 
@@ -87,7 +86,7 @@ class Peers:
         return read_members(content, url)
 
     async def _get(self, url: str) -> tuple[bytes, bytes]:
-        """Return the content of an answer, and the certificate of the machine that answered."""
+        """Return the response body and the peer's certificate."""
         from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
         request = HttpRequest(
@@ -103,10 +102,7 @@ class Peers:
 
 
 def read_answer(body: bytes) -> PeerAnswer:
-    """Return whether a member or a witness host sent this answer.
-
-    A witness host without a member sends a `WitnessStatus`; any other answer comes from a member.
-    """
+    """Parse a `/version` response: a `WitnessStatus` is from a witness host, anything else from a member."""
     try:
         status = decode(body, WitnessStatus)
     except Damaged:
@@ -115,7 +111,7 @@ def read_answer(body: bytes) -> PeerAnswer:
 
 
 def read_versions(body: bytes) -> tuple[str, str]:
-    """Return the version of a member and the series of its data, from its page `/version`. Both can be empty."""
+    """Parse a `/version` response into server version and cluster version (major.minor). Both can be empty."""
     try:
         found = msgspec.json.decode(body, type=_Versions)
     except DECODING_ERRORS:
@@ -124,7 +120,7 @@ def read_versions(body: bytes) -> tuple[str, str]:
 
 
 def read_members(body: bytes, where: str) -> tuple[Member, ...]:
-    """Return the members that the body of an answer lists. Raises PeerUnreachable."""
+    """Parse a `/members` response. Raises PeerUnreachable."""
     try:
         listed = _LIST.decode(body)
     except DECODING_ERRORS as problem:

@@ -1,8 +1,7 @@
-"""The settings of a member, which is a process of etcd: its binary and its command line.
+"""The binary, settings and command line of an etcd member. The sentinel starts and stops the process.
 
-Nobody configures etcd by hand. Therefore `argv` writes out each flag that Quorate depends on: a default that changes
-between releases could break the promises of Quorate. etcd 3.7 has other names for three of them. The
-sentinel starts and ends the process of etcd.
+Nobody configures etcd by hand. `argv` sets every flag that Quorate depends on, because a default that changes between
+releases could break Quorate's guarantees. etcd 3.7 renames three of them.
 """
 
 from __future__ import annotations
@@ -18,44 +17,36 @@ from quorate.model.etcd_versions import numbers
 
 BINARY_ENVIRONMENT = "QUORATE_ETCD"
 BUNDLED_BINARY = Path(sys.prefix) / "bin" / "etcd"
-"""The etcd in the folder of this version of Quorate. A later package does not change it."""
+"""The etcd bundled with this version of Quorate. Installing a later package does not replace it."""
 
 PROGRESS_INTERVAL_MS = 400
-"""The time between two progress messages of a watch without changes. `store.WATCH_SILENCE_S` is longer than this time,
-so that one message may be late."""
+"""Interval of progress notifications on an idle watch. `store.WATCH_SILENCE_S` is longer, so one may be late."""
 
 MAX_TXN_OPS = 2048
-"""The largest number of guards, and also of writes, in one transaction.
+"""Maximum number of guards, and of writes, in one transaction.
 
-This number is enough for the writes of one step in a cluster of full size. The default of etcd is 128.
-"""
+It is enough for one step in a cluster of maximum size. etcd's default is 128."""
 
 MAX_REQUEST_BYTES = 1_572_864
-"""The largest size of a request in bytes. The value is the default of etcd. It is set here because the writer splits
-its requests at 1 MiB, and so depends on this limit."""
+"""Maximum request size: etcd's default, pinned because the writer relies on it when splitting at 1 MiB."""
 
 QUOTA_BYTES = 2 * 1024**3
-"""The size of the database above which etcd raises the alarm NOSPACE, in bytes.
+"""Backend size in bytes above which etcd raises the NOSPACE alarm.
 
-The data of Quorate are a few MiB. The rest of the database is history, until this history is deleted.
-"""
+Quorate's data take a few MiB. The rest is history that awaits compaction."""
 
 SNAPSHOT_COUNT = 1_000
-"""The number of log entries after which a member of etcd writes a snapshot.
+"""Number of Raft entries between snapshots.
 
-The default of etcd is 100,000, for far larger machines. After the first snapshot, an empty member gets a snapshot
-instead of log entries. This should happen every day and not once a year, so that faults in it are found.
-"""
+etcd's default of 100,000 suits far larger machines. After the first snapshot, an empty member receives a snapshot
+instead of log entries. That code path should run daily, not yearly, so that its bugs are found."""
 
 BATCH_INTERVAL_MS = 500
-"""How often etcd copies the changes from its log into its database file. A change is durable when it is in the log."""
+"""Interval at which etcd commits to its backend database. A change is already durable once it is in the WAL."""
 
 
 class MemberTls(LocalValue):
-    """The paths of a member's certificates and key.
-
-    One authority signs the certificates of clients and peers. Both sides of a connection must show a certificate.
-    """
+    """Paths of a member's certificate, key and CA. One CA signs clients and peers, and TLS is mutual."""
 
     certificate: Path
     key: Path
@@ -63,12 +54,11 @@ class MemberTls(LocalValue):
 
 
 class MemberSettings(LocalValue):
-    """The settings of one member of the cluster database.
+    """The settings of one etcd member.
 
-    `client` and `peer` are the addresses at which the member listens for clients and for other members. Addresses are
-    `host:port`, with an IPv6 host in brackets. Times are in milliseconds. `initial_cluster` contains the
-    name and the peer address of every member, also of this one. `state` is "new" if these members form the cluster
-    together, and "existing" if this member joins it. `token` separates the members of different clusters.
+    `client` and `peer` are its listen addresses, as `host:port` with IPv6 hosts in brackets. `initial_cluster` has the
+    name and peer address of every member, including this one. `state` is "new" if these members bootstrap the cluster,
+    and "existing" if this member joins it. `token` keeps different clusters apart.
     """
 
     name: str
@@ -92,7 +82,7 @@ class MemberSettings(LocalValue):
 
     def __post_init__(self) -> None:
         if self.election_ms < 5 * self.heartbeat_ms:
-            # etcd itself does not start if the election time is shorter than five heartbeats.
+            # etcd refuses to start if the election timeout is shorter than five heartbeats.
             raise ValueError(f"election {self.election_ms} ms is less than five heartbeats of {self.heartbeat_ms} ms")
         if self.name not in {name for name, _ in self.initial_cluster}:
             raise ValueError(f"member {self.name} is missing from its own initial cluster")
@@ -103,7 +93,7 @@ class EtcdMissing(Exception):
 
 
 def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
-    """Return the command line that runs this member. `version` is that of the binary, or empty if it is not known."""
+    """Return the command line for this member. `version` is the binary's version, or empty if unknown."""
     is_new = numbers(version) >= (3, 7)
     prefix = "" if is_new else "experimental-"
     scheme = "http" if settings.tls is None else "https"
@@ -120,7 +110,7 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
         "initial-cluster-token": settings.token,
         "heartbeat-interval": str(settings.heartbeat_ms),
         "election-timeout": str(settings.election_ms),
-        # A member that returns after a network failure must not replace a leader that all other members hear.
+        # A member that returns from a partition must not depose a healthy leader.
         "pre-vote": "true",
         "strict-reconfig-check": "true",
         "snapshot-count": str(settings.snapshot_count),
@@ -128,13 +118,13 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
         "quota-backend-bytes": str(settings.quota_bytes),
         "max-txn-ops": str(settings.max_txn_ops),
         "max-request-bytes": str(MAX_REQUEST_BYTES),
-        # Only the service knows which history the watches still need. Therefore it starts each compaction.
+        # The daemon triggers compaction, because only it knows which history the watches still need.
         "auto-compaction-retention": "0",
         **({"feature-gates": "InitialCorruptCheck=true"} if is_new else {f"{prefix}initial-corrupt-check": "true"}),
         f"{prefix}watch-progress-notify-interval": f"{PROGRESS_INTERVAL_MS}ms",
         "logger": "zap",
         "log-outputs": "stderr",
-        # etcd logs a warning of every request that takes longer than 0.1 s. A slow machine would fill its log.
+        # etcd logs a warning for every request slower than 0.1 s, which would flood the log on a slow machine.
         "log-level": "error",
         **_tls_flags(settings.tls),
     }
@@ -144,19 +134,18 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
 
 
 def command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
-    """Return the command line of `argv`, with settings that let etcd use less processor time and memory.
+    """Return `argv`, prefixed with Go runtime settings that reduce CPU and memory use.
 
-    With one scheduler thread, an idle leader needs a quarter less time. The earlier collection of garbage saves about
-    half of the memory (decision 0205).
+    With one scheduler thread, an idle leader uses a quarter less CPU time. Earlier garbage collection saves about half
+    the memory (decision 0205).
     """
     return ("/usr/bin/env", "GOMAXPROCS=1", "GOGC=25", *argv(settings, binary, version))
 
 
 def find_binary(environment: Mapping[str, str]) -> Path:
-    """Return the path of the etcd binary.
+    """Return the path of the etcd binary. Raises EtcdMissing.
 
-    Raises EtcdMissing. The first of these binaries is used: the one that the environment names, the bundled one, the
-    one in PATH.
+    The order of precedence is the environment variable, the bundled binary, then PATH.
     """
     named = environment.get(BINARY_ENVIRONMENT)
     # `which` also checks that the file may be executed

@@ -1,14 +1,14 @@
-"""Write and read messages in the binary form of protocol buffers, which etcd uses for its API and its files.
+"""Encode and decode the protobuf wire format, which etcd uses for its API and its files.
 
-A message is a class whose fields have their numbers as annotations:
+A message is a class whose fields are annotated with their field numbers:
 
     class Header(Message, frozen=True):
         revision: Annotated[int, 3] = 0
 
-A field has one of these types: `int` (not negative), `bool`, `str`, `bytes`, another message, a tuple of messages or
-texts, or a `Literal` with the names of an enumeration in the order of their numbers from 0. A field that may be None is
-one of several alternatives: it is written if it is not None, even if it is 0 or empty. Fields that a class does not
-name are ignored. docs/decisions/0200 compares this module with the protobuf library.
+Supported types are unsigned `int`, `bool`, `str`, `bytes`, another message, a tuple of messages or strings, and a
+`Literal` of enum names in numeric order from 0. An optional field is part of a oneof: it is encoded unless it is None,
+even if it is 0 or empty. Unknown fields are ignored. docs/decisions/0200 compares this module with the protobuf
+library.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ import msgspec
 AnyMessage = TypeVar("AnyMessage", bound="Message")
 
 _NUMBER, _BYTES = 0, 2
-"""The two forms of fields in etcd's messages: a number, or a length with as many bytes."""
+"""The two wire types that etcd uses: varint and length-delimited."""
 
 _MAX_BITS: Final = 64
 _SMALL_NUMBERS: Final = tuple(bytes((number,)) for number in range(0x80))
@@ -35,16 +35,16 @@ class Message(msgspec.Struct, frozen=True, gc=False):
 class _Field(NamedTuple):
     name: str
     tag: bytes
-    """The number and the form of the field, as they stand before its value."""
+    """The encoded field number and wire type."""
     kind: type
     names: tuple[str, ...]
-    """The names of an enumeration."""
+    """The names of an enum's values."""
     is_repeated: bool
     is_alternative: bool
 
 
 def encode(message: Message) -> bytes:
-    """Return the binary form of a message."""
+    """Serialize a message."""
     parts: list[bytes] = []
     for name, tag, kind, names, is_repeated, is_alternative in _fields(type(message)):
         value = getattr(message, name)
@@ -60,17 +60,17 @@ def encode(message: Message) -> bytes:
 
 
 def decode(data: bytes, kind: type[AnyMessage]) -> AnyMessage:
-    """Return the message of type `kind` whose binary form is `data`. Raises ValueError if this fails."""
+    """Parse `data` as a message of type `kind`. Raises ValueError."""
     try:
         return _decode(data, kind, 0, len(data))
-    except (IndexError, TypeError) as error:  # too short, or without a field that has no default value
+    except (IndexError, TypeError) as error:  # truncated, or a required field is missing
         raise ValueError(f"this is no {kind.__name__}: {error}") from error
 
 
 def _decode(data: bytes, kind: type[AnyMessage], at: int, end: int) -> AnyMessage:
-    """Return the message between two positions.
+    """Parse the message between two offsets.
 
-    The function is long, and avoids calls, because a whole database has a message for each of its keys.
+    Helpers are inlined for speed, because a full read has one message for every key.
     """
     readers, values, repeated = _readers(kind), dict[str, Any](), dict[str, list[Any]]()
     while at < end:
@@ -132,7 +132,7 @@ def _encode_number(value: int) -> bytes:
 
 
 def _decode_number(data: bytes, at: int) -> tuple[int, int]:
-    """Return the number at a position, and the position after it."""
+    """Return the varint at an offset, and the offset after it."""
     value = 0
     for shift in range(0, _MAX_BITS, 7):
         byte = data[at]
@@ -159,7 +159,7 @@ def _fields(kind: type[Message]) -> tuple[_Field, ...]:
 
 @cache
 def _readers(kind: type[Message]) -> dict[int, tuple[str, type, tuple[str, ...], bool]]:
-    """Return name, type, names of the enumeration and `is_repeated` of each field, by its tag."""
+    """Map each tag to its field's name, type, enum names and `is_repeated`."""
     return {
         _decode_number(field.tag, 0)[0]: (field.name, field.kind, field.names, field.is_repeated)
         for field in _fields(kind)

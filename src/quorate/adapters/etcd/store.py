@@ -1,15 +1,13 @@
-"""Implements the port `Store` with etcd.
+"""The `Store` port, implemented with etcd.
 
-A commit is one transaction of etcd (Txn). If a guard is not met, the Txn reads the guarded keys. A commit is sent once:
-another endpoint is asked only if it is proved that the first one executed nothing (`errors`). Without such a proof, the
-result of the commit is OutcomeUnknown. A read is one Txn that reads ranges of keys, and is repeated within its
-time-out. Watches continue after their connections break.
+A commit is one etcd transaction (Txn), which reads the guarded keys if a guard fails. It is sent once, and to another
+endpoint only if the first provably executed nothing (`errors`). Otherwise it raises OutcomeUnknown. A read is one Txn
+of range requests, retried until its timeout. Watches resume after a broken connection.
 
-Reads go through the log of etcd. etcd has a cheaper way to read (ReadIndex). But ReadIndex returned old values after a
-paused process or a change of leader, in every release before 3.4.42, 3.5.28 and 3.6.9 (etcd issue 20418). A lease that
-is renewed by an old read could give a group two owners (design §4 rule 3). Therefore a read is a Txn with a write in
-the branch that is never taken. etcd proposes this Txn like any other write, so its answer is as reliable as the answer
-to a commit. Each read costs one log entry and does not change the revision.
+Reads go through the Raft log. The cheaper ReadIndex could return stale values after a process pause or a leader change,
+in every release before 3.4.42, 3.5.28 and 3.6.9 (etcd issue 20418). A lease renewed by a stale read could give a group
+two owners (design §4 rule 3). So each read has a write in the branch that is never taken, which makes etcd propose it
+like a commit. It costs one log entry and does not change the revision.
 """
 
 from __future__ import annotations
@@ -47,32 +45,28 @@ from quorate.ports.store import Compacted, OutcomeUnknown, StoreAlarm, StoreErro
 from quorate.runtime.threads import in_thread
 
 WATCH_SILENCE_S = 1.0
-"""The time without a message after which a watch opens a new stream on another endpoint, in seconds.
+"""Seconds without a message after which a watch reconnects to another endpoint.
 
-Several progress messages, which `member.PROGRESS_INTERVAL_MS` asks for, fit into this time.
-"""
+This spans several progress notifications (`program.PROGRESS_INTERVAL_MS`)."""
 
 WATCH_LAG_S = 2.0
-"""The time for which a watch may stay behind the revision of reads, in seconds. After this time, the watch opens a new
-stream on another endpoint."""
+"""Seconds that a watch may lag behind the revision of reads before it reconnects to another endpoint."""
 
 _NEVER_WRITTEN = RequestOp(request_delete_range=DeleteRangeRequest(b"\xff"))
-"""An operation that makes etcd propose a Txn that only reads.
+"""A dummy write that makes etcd propose a read-only Txn.
 
-The operation is never executed, because it is in the branch of the Txn that is not taken. Its key is not valid UTF-8,
-so it is no key of Quorate.
-"""
+It is in the branch that is never taken, and its key is invalid UTF-8, so it cannot be a Quorate key."""
 
 
 ATTEMPT_FRACTION = 0.4
-"""The part of a read's time-out for which one endpoint is asked. So two endpoints can be asked before the time-out."""
+"""Share of a read's timeout for one attempt, so that two endpoints can be tried."""
 
 
 class EtcdStore:
     """Implements `Store` with one etcd cluster.
 
-    `generation` is the present generation of the database. After a restore or after forming the database again, create
-    a new EtcdStore. The caller closes the client.
+    `generation` is the store's current generation. Create a new EtcdStore after a restore or after the etcd cluster is
+    re-formed. The caller closes the client.
     """
 
     def __init__(self, etcd_client: EtcdClient, *, generation: int = 1) -> None:
@@ -81,10 +75,10 @@ class EtcdStore:
         self._known_revision = 0
 
     def note_position(self, position: Position) -> None:
-        """Tell the watches which revision the database has reached, for example from another node's heartbeat.
+        """Record a revision that the store has reached, so that watches can detect that they lag.
 
-        The positions of this object's own reads and commits are noted automatically. Positions of other generations are
-        ignored.
+        It may come from another node's heartbeat. This object's own reads and commits are recorded automatically. Other
+        generations are ignored.
         """
         if position.generation == self.generation:
             self._known_revision = max(self._known_revision, position.revision)
@@ -96,8 +90,7 @@ class EtcdStore:
             failure=(_NEVER_WRITTEN,),
         )
         try:
-            # A large answer takes longer than usual. If the caller sets a longer time-out, each endpoint gets more
-            # time.
+            # Large responses are slow, so a longer timeout also gives each attempt more time.
             attempt_s = ATTEMPT_FRACTION * timeout_s
             answer = await self._etcd_client.txn(request, timeout_s=timeout_s, repeatable=True, attempt_s=attempt_s)
         except EtcdError as error:
@@ -110,9 +103,8 @@ class EtcdStore:
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
         """See `Store.commit`.
 
-        The error StoreAlarm with NOSPACE does not prove that nothing was executed. etcd also reports NOSPACE for the
-        write that fills its quota, after it has executed that write. But after this error nothing is executed later, so
-        a read shows whether the commit was executed.
+        StoreAlarm with NOSPACE does not prove that nothing was executed: etcd also reports it after executing the write
+        that exceeds its quota. But nothing is executed later, so a read reveals the outcome.
         """
         request = TxnRequest(
             compare=tuple(_compare(guard) for guard in guards),
@@ -129,8 +121,8 @@ class EtcdStore:
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:
         """See `Store.watch`.
 
-        Raises Compacted even if only one revision could be missing. Raises StoreUnavailable if there is no member to
-        ask. No member can be asked if only the quorum resource votes and no node controls it now.
+        Raises Compacted even if only one revision could be missing. Raises StoreUnavailable if there is no endpoint,
+        which happens if only the quorum resource votes and no node controls it.
         """
         watch_state = WatchState(
             prefix, generation=self.generation, after_revision=after_revision, lag_limit_s=WATCH_LAG_S
@@ -151,10 +143,10 @@ class EtcdStore:
                 await asyncio.sleep(self._etcd_client.retry_pause_s)
 
     async def compact(self, revision: int) -> None:
-        """Delete the history up to `revision`.
+        """Compact the history up to `revision`.
 
-        Watches that have not reached `revision` end with Compacted. Raises Compacted if this history is already
-        deleted, and the errors that `commit` can raise.
+        Watches that have not reached it fail with Compacted. Raises Compacted if it is already compacted, and the
+        errors of `commit`.
         """
         try:
             await self._etcd_client.compact(revision)
@@ -206,11 +198,11 @@ def _compare(guard: Guard) -> Compare:
 
 
 MANY_ITEMS = 5000
-"""An answer with more keys than this number is converted in a thread."""
+"""Number of keys above which a response is converted in a thread."""
 
 
 def _items(answer: TxnResponse) -> tuple[KeyValue, ...]:
-    """Return every key of an answer once, sorted by key, although the ranges of one read may overlap."""
+    """Return the keys of a response, sorted and deduplicated, because ranges may overlap."""
     found: dict[str, KeyValue] = {}
     for response in answer.responses:
         if response.response_range is not None:
@@ -221,10 +213,7 @@ def _items(answer: TxnResponse) -> tuple[KeyValue, ...]:
 
 
 def _store_error(error: EtcdError, *, default_error: type[StoreError]) -> StoreError:
-    """Return the error of the port `Store` for an error of the client.
-
-    `default_error` is the type of the returned error if the client's error does not prove what happened.
-    """
+    """Translate a client error to a `Store` error. Use `default_error` if the outcome is uncertain."""
     if isinstance(error, Refused):
         if error.alarm is not None:
             return StoreAlarm(error.alarm)

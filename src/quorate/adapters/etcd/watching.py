@@ -1,21 +1,19 @@
-"""Keeps the progress of one watch: which revision it has reached, and what each message of its stream adds.
+"""Track the revision of one watch, and turn its stream messages into batches.
 
-A watch reports all changes in order. A watch misses no change, repeats none, and never splits a revision across
-batches. `store` opens the streams, passes their messages to this module, and opens another stream after a break.
+A watch delivers every change exactly once and in order, and never splits a revision across batches. `store` opens the
+streams, feeds their messages to this module, and reconnects.
 
-The watch stores the revision up to which it has seen all events. The watch drops events at or below that revision,
-because a member that was restored from a snapshot may repeat old events. The fragments of a large message are collected
-until the last one arrives.
+Events at or below the watch's revision are dropped, because a member restored from a snapshot may repeat them.
+Fragments are buffered until the last one arrives.
 
-The header of a message with events has the revision of the whole database. The revision in the header may be higher
-than the revision of events which are still to come. Therefore only the last event raises the watch's revision. A
-progress message is sent in order with the events, and may raise the revision without an event.
+The header of an event message has the store's revision, which may be ahead of events still to come. So only the last
+event advances the watch. A progress notification is ordered with the events, and may advance it too.
 
-If the database has not changed since the watch's revision, a new stream begins "from now on", and etcd delivers without
-delay. It does not ask for the next revision by number: newer releases of etcd send no progress message to a watch whose
-first revision does not exist yet. If the database has changed, the stream begins at the watch's revision, and not after
-it. The reason: if the history was deleted up to the first revision of a stream, etcd before 3.4.36 and 3.5.18 can lose
-a deletion at this revision. It does no harm to ask for a revision that was already seen.
+If the store has not changed since the watch's revision, a new stream starts "from now", which etcd serves without
+delay. It does not request the next revision by number, because newer etcd releases send no progress notifications to a
+watch that starts in the future. Otherwise the stream starts at the watch's revision, not after it: etcd before 3.4.36
+and 3.5.18 can lose a deletion at the start revision if the history is compacted up to it. Replaying a revision is
+harmless.
 """
 
 from __future__ import annotations
@@ -27,10 +25,7 @@ from quorate.ports.store import Compacted
 
 
 class WatchBroken(EtcdError):
-    """Raised if a watch must open another stream, because the present one cannot be used any more.
-
-    With `same_endpoint`, the watch opens the new stream on the same endpoint, otherwise on another one.
-    """
+    """Raised if a watch must open a new stream: on another endpoint, unless `same_endpoint` is set."""
 
     def __init__(self, reason: str, *, same_endpoint: bool = False) -> None:
         super().__init__(reason)
@@ -50,7 +45,7 @@ class WatchState:
         self._lag_start: tuple[int, float] | None = None
 
     def start_request(self) -> WatchCreate:
-        """Return the request that continues the watch on a new stream."""
+        """Return the request that resumes the watch on a new stream."""
         self._events.clear()
         self._lag_start = None
         is_from_now_on = self.revision > 0 and not self._starts_one_earlier
@@ -63,9 +58,9 @@ class WatchState:
         )
 
     def receive(self, message: WatchResponse) -> WatchBatch | None:
-        """Return the changes that this message completes, or None if no batch is complete yet.
+        """Return the batch that this message completes, or None.
 
-        Raises Compacted if the history was deleted. Raises WatchBroken if the stream must be opened again.
+        Raises Compacted if the history was compacted, and WatchBroken if the stream must be reopened.
         """
         if message.compact_revision:
             raise Compacted(message.compact_revision)
@@ -87,10 +82,7 @@ class WatchState:
         return WatchBatch(Position(self._generation, self.revision), tuple(_change(event) for event in new_events))
 
     def check_lag(self, noted_revision: int, now: float) -> None:
-        """Compare the watch with the highest revision known from reads.
-
-        Raises WatchBroken if the watch stays behind this revision for too long.
-        """
+        """Raise WatchBroken if the watch has lagged behind the highest known revision for too long."""
         if self._lag_start is not None and self.revision >= self._lag_start[0]:
             self._lag_start = None
         if self._lag_start is None and noted_revision > self.revision:
@@ -112,17 +104,17 @@ class WatchState:
 
 
 def encode_key(key: str) -> bytes:
-    """Return a key as the bytes that etcd stores. Keys of other programs that are not valid UTF-8 stay unchanged."""
+    """Encode a key for etcd. Foreign keys that are not valid UTF-8 round-trip unchanged."""
     return key.encode("utf-8", "surrogateescape")
 
 
 def decode_key(key: bytes) -> str:
-    """Return a key of etcd as text, which `encode_key` turns into the same bytes again."""
+    """Decode an etcd key. The inverse of `encode_key`."""
     return key.decode("utf-8", "surrogateescape")
 
 
 def range_end(prefix: str) -> bytes:
-    """Return the end of the range of all keys that begin with `prefix`. For etcd, one zero byte means "no end"."""
+    """Return etcd's range end for all keys with `prefix`. A single zero byte means unbounded."""
     start = encode_key(prefix)
     return start[:-1] + bytes([start[-1] + 1]) if start else b"\0"  # no byte of UTF-8 is 0xFF
 

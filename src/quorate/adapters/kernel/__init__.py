@@ -1,1 +1,1 @@
-"""Talk to the Linux kernel: interfaces, addresses, routes, the packet filter, ARP, NDP and the watchdog."""
+"""Linux kernel interfaces: links, addresses, routes, nftables, ARP, NDP and the watchdog."""

@@ -1,8 +1,7 @@
-"""Tell the machines of a network which hardware address an IP address has (RFC 5227, RFC 4861).
+"""Announce IP addresses with gratuitous ARP or neighbor advertisements (RFC 5227, RFC 4861).
 
-The module uses one packet socket that sends on every interface and receives nothing. The socket stays open, because the
-kernel takes up to 30 ms to close a packet socket. This module imports only the standard library, because the sentinel
-loads it.
+One send-only packet socket serves all interfaces. It stays open, because closing a packet socket takes up to 30 ms.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -14,9 +13,9 @@ from quorate.adapters.kernel import arp, ndp
 
 
 class Announcer:
-    """Announces IP addresses in the network namespace in which this object is made.
+    """Announces IP addresses in the network namespace in which it is created.
 
-    Without the right to open a packet socket, the object does nothing.
+    Does nothing without the permission to open a packet socket.
     """
 
     def __init__(self) -> None:

@@ -1,6 +1,6 @@
-"""Read and write ARP packets (RFC 826) that check if an IPv4 address is in use, or announce it (RFC 5227).
+"""Build and parse ARP probes and announcements (RFC 826, RFC 5227).
 
-Each ARP packet has 42 bytes in a fixed form, for Ethernet and IPv4 only.
+Only IPv4 over Ethernet is supported, so every frame has a fixed 42-byte layout.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ REPLY: Final = 2
 
 _FRAME = struct.Struct(">6s6sHHHBBH6s4s6s4s")
 _KIND: Final = (ETHER_TYPE, 1, 0x0800, 6, 4)
-"""The fields that say that a frame is ARP for IPv4 (0x0800) over Ethernet (1), with the sizes of both addresses."""
+"""Header fields that identify ARP for IPv4 (0x0800) over Ethernet (1), with both address lengths."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,17 +33,14 @@ class ArpPacket:
 
 
 def probe(hardware: bytes, address: str) -> bytes:
-    """Return a packet that asks which machine has an address, without claiming the address.
-
-    The sender's address in this packet is zero (RFC 5227 section 1.1).
-    """
+    """Build an ARP probe. Its sender address is zero, so it claims nothing (RFC 5227 section 1.1)."""
     return _build(ArpPacket(REQUEST, hardware, "0.0.0.0", bytes(6), address))  # noqa: S104 - no address, not all
 
 
 def announcement(hardware: bytes, address: str, operation: int = REQUEST) -> bytes:
-    """Return a packet that tells all neighbours that this machine has the address (RFC 5227 section 1.1).
+    """Build a gratuitous ARP packet (RFC 5227 section 1.1).
 
-    Some neighbours accept an announcement only as an ARP request, others only as an ARP reply.
+    Some neighbors accept it only as a request, others only as a reply.
     """
     return _build(ArpPacket(operation, hardware, address, bytes(6) if operation == REQUEST else BROADCAST, address))
 
@@ -59,12 +56,12 @@ def parse(frame: bytes) -> ArpPacket | None:
 
 
 def announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
-    """Return an announcement of an address in both forms, as ARP request and as ARP reply."""
+    """Build a gratuitous ARP request and a gratuitous ARP reply for an address."""
     return announcement(hardware, address, REQUEST), announcement(hardware, address, REPLY)
 
 
 def claimed(frame: bytes) -> tuple[str, bytes] | None:
-    """Return the address that a machine uses or wants to use, and the hardware address of this machine.
+    """Return the IP address that a frame's sender uses or probes for, and the sender's MAC address.
 
     Return None if the frame is not ARP.
     """

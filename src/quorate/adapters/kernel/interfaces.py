@@ -1,11 +1,10 @@
-"""Read and change the IP addresses and network interfaces of this node by raw netlink (man 7 rtnetlink).
+"""Read and change this node's IP addresses and network interfaces over raw netlink (rtnetlink(7)).
 
-One socket sends questions and changes to the kernel, and another socket receives news from the kernel. Every change
-asks for an acknowledgement, and the kernel answers before `send` returns. An address has a lifetime, after which the
-kernel removes the address. Adding the address again extends the lifetime.
+One socket sends requests, and another receives notifications. Every change requests an ACK, which the kernel queues
+before `send` returns. The kernel removes an address when its lifetime expires. Adding it again extends the lifetime.
 
-This module imports only the standard library, because the sentinel loads it to delete an address. A takeover must not
-wait until a library for netlink, which has 14 MB, is loaded (decision 0005).
+Standard library only: the sentinel loads this module to delete addresses, and a takeover must not wait for a 14 MB
+netlink library to load (decision 0005).
 """
 
 from __future__ import annotations
@@ -33,11 +32,9 @@ _LIFETIME = struct.Struct("=IIII")
 _PERMANENT: Final = 0x80
 """The flag IFA_F_PERMANENT of an address without a lifetime."""
 _NO_DUPLICATE_DETECTION: Final = 0x02
-"""The flag IFA_F_NODAD, with which the kernel does not look for duplicates of a new IPv6 address.
+"""IFA_F_NODAD: skip duplicate address detection for a new IPv6 address.
 
-The search for duplicates would take a second in which the address does not answer. The caller has already asked the
-network if the address is free, which takes less time.
-"""
+DAD would leave the address unusable for a second. The caller has already run its own, faster probe."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,25 +47,25 @@ class Link:
     loopback: bool
     hardware_address: str = ""
     mtu: int = 0
-    """The size of the largest packet in bytes, IP header included. 0 means that the kernel does not report the size."""
+    """MTU in bytes, or 0 if the kernel does not report it."""
     has_neighbours: bool = True
-    """True if other machines of its subnets are on this interface. False for loopback, dummy and tunnel interfaces."""
+    """True if the interface uses ARP or NDP. False for loopback, dummy and tunnel interfaces."""
 
 
 @dataclass(frozen=True, slots=True)
 class InterfaceAddress:
-    """An IP address on a network interface. An IPv6 address is written in its short form."""
+    """An IP address on a network interface. IPv6 addresses are in compressed form."""
 
     interface_index: int
     address: str
     prefix_length: int
     expires: bool = field(default=False, compare=False)
-    """True if the kernel reports a limited lifetime, as for every service address."""
+    """True if the address has a finite lifetime, as every virtual IP does."""
 
 
 @dataclass(frozen=True, slots=True)
 class LinkChanged:
-    """The news that a network interface has changed, or was removed (`has_link` is False after a removal)."""
+    """Notification that an interface changed or was removed. `has_link` is False after a removal."""
 
     index: int
     has_link: bool
@@ -76,7 +73,7 @@ class LinkChanged:
 
 @dataclass(frozen=True, slots=True)
 class AddressRemoved:
-    """The news that an IP address was removed, by Quorate or by somebody else."""
+    """Notification that an IP address was removed, by Quorate or anyone else."""
 
     interface_index: int
     address: str
@@ -84,7 +81,7 @@ class AddressRemoved:
 
 @dataclass(frozen=True, slots=True)
 class AddressAdded:
-    """The news that an IP address was added, or that its lifetime was extended."""
+    """Notification that an IP address was added, or that its lifetime was extended."""
 
     interface_index: int
     address: str
@@ -94,7 +91,7 @@ NetworkChange = LinkChanged | AddressRemoved | AddressAdded
 
 
 class RouteSocket:
-    """Reads and changes addresses and interfaces in the network namespace in which this object is made.
+    """An rtnetlink socket for the addresses and interfaces of the network namespace in which it is created.
 
     All methods raise OSError.
     """
@@ -108,19 +105,18 @@ class RouteSocket:
         self._socket.close()
 
     def keep_secondaries(self, interface_index: int) -> None:
-        """Keep the other addresses of a subnet when its first address is deleted.
+        """Enable promote_secondaries on an interface. Raises OSError.
 
-        By default, the kernel deletes all addresses of the subnet together. Raises OSError if the setting cannot be
-        changed.
+        By default, deleting the primary address of a subnet deletes its secondary addresses too.
         """
         name = socket.if_indextoname(interface_index)
         Path(f"/proc/sys/net/ipv4/conf/{name}/promote_secondaries").write_text("1")
 
     def add_address(self, address: InterfaceAddress, valid_s: int) -> None:
-        """Give an interface an address for `valid_s` seconds, or extend the lifetime of the address to `valid_s`."""
+        """Add an address with a lifetime of `valid_s` seconds, or reset its lifetime."""
         value = netlink.address_bytes(address.address)
-        # For its own connections, a node chooses among its IPv6 addresses. With a preferred lifetime of 0, an address
-        # is deprecated: it answers, but the node does not choose it.
+        # A preferred lifetime of 0 makes an IPv6 address deprecated: it accepts traffic, but is not selected as the
+        # source of outgoing connections.
         preferred_s = 0 if ":" in address.address else valid_s
         lifetime = netlink.attribute(6, _LIFETIME.pack(preferred_s, valid_s, 0, 0))
         body = _address_body(address) + netlink.attribute(2, value) + netlink.attribute(1, value) + lifetime
@@ -171,9 +167,9 @@ class RouteSocket:
 
 
 class NetworkChangeSocket:
-    """Receives news from the kernel about changes of interfaces and addresses.
+    """Receives the kernel's notifications about interface and address changes.
 
-    An event loop watches the descriptor `fileno`, and calls `read` when there are news.
+    The event loop polls `fileno`, and calls `read` when it is readable.
     """
 
     def __init__(self, on_change: Callable[[NetworkChange], None]) -> None:
@@ -187,9 +183,9 @@ class NetworkChangeSocket:
         return self._socket.fileno()
 
     def read(self) -> None:
-        """Read all news that are waiting, and pass them to `on_change`.
+        """Pass the pending notifications to `on_change`.
 
-        If the socket overflows, news are lost. Health checks find the changes later.
+        They are lost if the socket overflows. Health checks then detect the changes later.
         """
         try:
             data = self._socket.recv(1 << 16)
@@ -217,7 +213,7 @@ def delete_address(interface_index: int, address: str, prefix_length: int) -> bo
 
 
 def links_and_addresses() -> tuple[list[Link], list[InterfaceAddress]] | None:
-    """Return the network interfaces of this machine and their addresses. None if the kernel does not report them."""
+    """Return this machine's interfaces and addresses, or None if the netlink query fails."""
     try:
         with contextlib.closing(RouteSocket()) as route:
             return route.links(), route.addresses()
@@ -241,9 +237,9 @@ def _address_body(address: InterfaceAddress) -> bytes:
 
 
 def _address_in(message: netlink.Message) -> str:
-    """Return the IP address that a message of the kernel reports as present, added or removed.
+    """Return the IP address in an address message.
 
-    The kernel sends an IPv6 address in another attribute, except on a point-to-point interface.
+    IPv6 addresses come in IFA_ADDRESS instead of IFA_LOCAL, except on point-to-point interfaces.
     """
     found = netlink.attributes(message.body[_ADDRESS.size :])
     value = found.get(2) or found.get(1)

@@ -1,9 +1,8 @@
-"""Read and write packets that check if an IPv6 address is in use, or announce it (RFC 4861, RFC 4862, RFC 9131).
+"""Build and parse IPv6 neighbor discovery probes and announcements (RFC 4861, RFC 4862, RFC 9131).
 
-A probe asks if another machine has an address: a neighbour solicitation from the unspecified address to the
-solicited-node group. An announcement is an unsolicited neighbour advertisement to all machines of the network, which
-replaces the hardware address that they remember. All packets include their Ethernet and IPv6 headers.
-`adapters.kernel.arp` makes such packets for IPv4.
+A probe is a neighbor solicitation from the unspecified address to the solicited-node group. An announcement is an
+unsolicited neighbor advertisement to all nodes, which overrides their neighbor caches. Packets include the Ethernet and
+IPv6 headers. `adapters.kernel.arp` is the IPv4 counterpart.
 """
 
 from __future__ import annotations
@@ -19,10 +18,7 @@ _SOLICITATION, _ADVERTISEMENT = 135, 136
 _OVERRIDE: Final = 0x2000_0000
 _TARGET_HARDWARE: Final = b"\x02\x01"
 _HOP_LIMIT: Final = 255
-"""The hop limit that every valid packet of neighbour discovery has.
-
-A packet that a router has forwarded has a lower hop limit. So the sender of a packet with 255 is on the same network.
-"""
+"""The hop limit of every valid NDP packet. Routers decrement it, so 255 proves that the sender is on-link."""
 
 _ETHERNET = struct.Struct(">6s6sH")
 _HEADER = struct.Struct(">IHBB16s16s")
@@ -33,23 +29,23 @@ _ALL_NODES: Final = address_bytes("ff02::1")
 
 
 def probe(hardware: bytes, address: str) -> bytes:
-    """Return a packet that asks which machine has an address, without claiming the address (RFC 4862 section 5.4.2)."""
+    """Build a duplicate address detection probe (RFC 4862 section 5.4.2)."""
     target = address_bytes(address)
     group = address_bytes("ff02::1:ff00:0")[:13] + target[13:]
     return _build(hardware, _UNSPECIFIED, group, _MESSAGE.pack(_SOLICITATION, 0, 0, 0, target))
 
 
 def announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
-    """Return the packets that tell all neighbours that this machine has the address now (RFC 4861 section 7.2.6)."""
+    """Build the unsolicited neighbor advertisements for an address (RFC 4861 section 7.2.6)."""
     target = address_bytes(address)
     body = _MESSAGE.pack(_ADVERTISEMENT, 0, 0, _OVERRIDE, target) + _TARGET_HARDWARE + hardware
     return (_build(hardware, target, _ALL_NODES, body),)
 
 
 def claimed(frame: bytes) -> tuple[str, bytes] | None:
-    """Return the address that a machine uses or wants to use, and the hardware address of this machine.
+    """Return the IP address that a frame's sender advertises or probes for, and the sender's MAC address.
 
-    Return None if the frame tells nothing of this kind.
+    Return None for any other frame.
     """
     if len(frame) < _BODY_AT + _MESSAGE.size:
         return None

@@ -1,16 +1,13 @@
-"""Ask the network if an IP address is free, and announce where the address is now (RFC 5227, RFC 4861).
+"""Detect IP address conflicts, and announce addresses, with ARP or NDP (RFC 5227, RFC 4861).
 
-A probe sends PROBES questions, spread over its time limit. The probe listens for other machines that claim the address
-or also probe for it. RFC 5227 waits for seconds. A failover cannot wait so long. Therefore the time limit of a probe is
-a setting, and silence does not prove that the address is free. The lease proves that no other node has the address.
-IPv4 uses the packets of ARP, and IPv6 uses the packets of neighbour discovery (`adapters.kernel.arp`,
-`adapters.kernel.ndp`).
+A probe sends `PROBE_COUNT` packets spread over its timeout, and listens for machines that claim the address or also
+probe for it. RFC 5227 waits for seconds, which is too slow for a failover. So the timeout is configurable, and silence
+does not prove that the address is free. The lease proves that no other node has it.
 
-The address guard does not stop packet sockets. Therefore `announce` asks its caller before every packet if this packet
-may be sent.
+The address guard does not filter packet sockets, so `announce` checks with its caller before every packet.
 
-A node can have hundreds of addresses that come online together, and the kernel needs 10 to 30 ms to close a packet
-socket. So all probes and announcements on a network interface share one socket for IPv4 and one for IPv6.
+Hundreds of addresses may come online together, and closing a packet socket takes 10 to 30 ms. So each interface has one
+shared socket for IPv4 and one for IPv6.
 """
 
 from __future__ import annotations
@@ -31,26 +28,24 @@ from quorate.runtime.threads import start_thread
 
 PROBE_COUNT: Final = 3
 ANNOUNCE_AFTER_S: Final = (0.0, 0.1, 0.5, 1.0, 2.0)
-"""The times at which an address is announced, in seconds after its start.
+"""Times of the announcements, in seconds after the address starts.
 
-An address is announced several times, because machines and switches may miss the first announcements while a port comes
-up.
-"""
+They are repeated because hosts and switches may miss the first ones while a port comes up."""
 
 KEPT_S: Final = 5.0
-"""At most so many seconds, an unused socket stays open for the next probe."""
+"""Maximum time in seconds that an idle socket stays open for the next probe."""
 _FRAMES_AT_ONCE: Final = 100
-"""How many frames are read in one round of the event loop, so that a busy network does not block everything else."""
+"""Maximum frames read per event loop iteration, so that a busy network starves nothing else."""
 _FRAME_BYTES: Final = 128
 _ATTACH_FILTER: Final = 26
 """The socket option SO_ATTACH_FILTER, for which Python has no name."""
 
 
 class Neighbours:
-    """Asks the machines on the networks of this node about IP addresses, and tells them about addresses.
+    """Probes for IP addresses on this node's networks, and announces them.
 
-    All methods belong to one event loop. With `ignores_probes`, a machine that only asks for an address does not count
-    as its user. So several nodes can ask at the same time.
+    Use it from one event loop only. With `ignores_probes`, another machine's probe is not a conflict, so several nodes
+    can probe concurrently.
     """
 
     def __init__(self, *, ignores_probes: bool = False) -> None:
@@ -60,11 +55,10 @@ class Neighbours:
     async def probe(
         self, interface_name: str, address: str, limit_ms: int, ignored: Collection[str] = ()
     ) -> str | None:
-        """Return the hardware address of the machine that uses the address, or None if no machine answers.
+        """Return the MAC address of a machine that uses the address, or None after the timeout.
 
-        The function returns as soon as a machine answers, or at the latest after the limit. For an interface without
-        hardware addresses, it returns None at once. Answers from the hardware addresses `ignored` do not count.
-        Raises OSError (rights, no such interface).
+        Return None immediately if the interface has no MAC address. Replies from the `ignored` MAC addresses do not
+        count. Raises OSError (no permission, no such interface).
         """
         loop = asyncio.get_running_loop()
         with self._socket(interface_name, address) as packets, packets.claim_of(address, ignored) as claim:
@@ -85,9 +79,9 @@ class Neighbours:
         may_announce: Callable[[], bool],
         times_s: tuple[float, ...] = ANNOUNCE_AFTER_S,
     ) -> None:
-        """Announce the address after each of these times, as long as `may_announce` returns True.
+        """Announce the address at each of `times_s`, as long as `may_announce` returns True.
 
-        Raises OSError (rights, no such interface, no link).
+        Raises OSError (no permission, no such interface, no link).
         """
         with self._socket(interface_name, address) as packets:
             passed_s = 0.0
@@ -108,7 +102,7 @@ class Neighbours:
 
     @contextmanager
     def _socket(self, interface_name: str, address: str) -> Iterator[_PacketSocket]:
-        """Return the socket for this interface and this kind of address. Raises OSError."""
+        """Yield the shared socket for this interface and address family. Raises OSError."""
         key = interface_name, ndp if ":" in address else arp
         packets = self._sockets.get(key)
         if packets is None or not packets.is_current():
@@ -129,11 +123,11 @@ class Neighbours:
 
 
 class _PacketSocket:
-    """A socket that sends and receives the packets of ARP or neighbour discovery on one network interface."""
+    """A packet socket for ARP or NDP on one interface."""
 
     def __init__(self, interface_name: str, protocol: ModuleType, *, ignores_probes: bool) -> None:
-        # The socket has no protocol until it is bound. Otherwise the kernel would first connect the socket to all
-        # interfaces, and would then wait until the socket is disconnected from them.
+        # Use protocol 0 until the bind. Otherwise the kernel would first attach the socket to all interfaces, and then
+        # wait until it is detached again.
         self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
         try:
             if protocol is ndp:
@@ -148,16 +142,16 @@ class _PacketSocket:
         self.protocol = protocol
         self.users = 0
         self._claims: defaultdict[str, dict[asyncio.Future[bytes], Collection[str]]] = defaultdict(dict)
-        """For each probed address: the futures that get the hardware address of its user, and whom they ignore."""
+        """For each probed address: the futures that await a conflicting MAC address, and the MACs they ignore."""
         asyncio.get_running_loop().add_reader(self._socket, self._read)
 
     @property
     def has_neighbours(self) -> bool:
-        """True if the interface has hardware addresses."""
+        """True if the interface has a MAC address."""
         return len(self.hardware) == 6 and any(self.hardware)
 
     def is_current(self) -> bool:
-        """Return False if the interface was removed, or has another hardware address now."""
+        """Return False if the interface was removed, or its MAC address has changed."""
         name, _, _, _, hardware = self._socket.getsockname()
         return (name, hardware) == (self._interface_name, self.hardware)
 
@@ -167,7 +161,7 @@ class _PacketSocket:
 
     @contextmanager
     def claim_of(self, address: str, ignored: Collection[str]) -> Iterator[asyncio.Future[bytes]]:
-        """Return a future that gets the hardware address of the next machine that claims the address."""
+        """Yield a future for the MAC address of the next machine that claims the address."""
         claim: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         address = address_text(address_bytes(address))
         self._claims[address][claim] = ignored
@@ -179,7 +173,7 @@ class _PacketSocket:
                 del self._claims[address]
 
     def close(self) -> None:
-        """Close the socket in a thread, because the kernel waits until no packet is on its way to the socket."""
+        """Close the socket in a thread, because closing a packet socket blocks until in-flight packets drain."""
         if self._socket.fileno() != -1:
             asyncio.get_running_loop().remove_reader(self._socket)
             opened = socket.socket(fileno=self._socket.detach())
@@ -201,7 +195,7 @@ class _PacketSocket:
 
 
 def _accept_only_discovery(packets: socket.socket) -> None:
-    """Let the kernel drop all IPv6 packets except neighbour solicitations and advertisements."""
+    """Attach a BPF filter that accepts only neighbor solicitations and advertisements."""
     code = b"".join(
         struct.pack("=HBBI", *step)
         for step in (

@@ -1,17 +1,15 @@
-"""The address guard: the kernel lets service addresses answer only as long as the lease (design §2(b)).
+"""The address guard: nftables rules that block virtual IPs unless the lease is valid (design §2(b)).
 
-`adapters.kernel.packet_filter_rules` builds atomic batches. The kernel has processed a batch when `send` returns, so
-the methods of this module need not wait for an answer. One renewal moves the end of the lease for all addresses. If
-nobody renews the lease, its element in the kernel's packet filter times out. The addresses then stop answering, even if
-no process of Quorate runs any more.
+`adapters.kernel.packet_filter_rules` builds atomic batches, which the kernel has processed when `send` returns. One
+renewal extends the lease for all addresses. Without renewals, the lease's set element times out and the addresses are
+blocked, even if no Quorate process is left.
 
     GuardError
     ├── GuardMissing     a table or set does not exist: never installed, or flushed by an administrator; install again
-    └── GuardRefused     the kernel refuses (rights, no nf_tables); trying again will not help
+    └── GuardRefused     the kernel refuses (no permission, no nf_tables); retrying will not help
 
-The sentinel installs, renews and revokes the guard. Resource hosts add addresses to the guard and remove them. The
-tables of the guard stay in the kernel when these processes end. This module imports only the standard library, because
-the sentinel loads it.
+The sentinel installs, renews and revokes the guard. Resource hosts add and remove addresses. The tables stay in the
+kernel when these processes exit. Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -43,10 +41,10 @@ class GuardRefused(GuardError):
 
 
 class _FilterTable:
-    """A table of the packet filter in the network namespace in which this object is made."""
+    """An nftables table in the network namespace in which this object is created."""
 
     def __init__(self, table: str) -> None:
-        """Open the socket to the packet filter of the kernel. Raises GuardRefused."""
+        """Open a netfilter netlink socket. Raises GuardRefused."""
         self._table = table
         try:
             self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _NETLINK_NETFILTER)
@@ -64,10 +62,7 @@ class _FilterTable:
             self._try_commit([rules.removal(self._table, family)])
 
     def _try_commit(self, entries: Iterable[rules.Entry]) -> bool:
-        """Send a batch of changes to the kernel.
-
-        Return False if the batch removes or replaces an element that does not exist. Raises GuardRefused.
-        """
+        """Commit a batch. Return False if it removes or replaces a missing element. Raises GuardRefused."""
         try:
             self._commit(entries)
         except GuardMissing:
@@ -80,10 +75,9 @@ class _FilterTable:
                 raise self._error(message.error_number)
 
     def _exchange(self, data: bytes, *, until_done: bool) -> list[netlink.Message]:
-        """Send a request to the kernel, and return all answers.
+        """Send a request, and return all replies.
 
-        The kernel answers a batch before `send` returns. The answer to a request that lists elements comes in several
-        parts.
+        The kernel replies to a batch before `send` returns. The reply to a dump is multipart.
         """
         self._socket.send(data)
         messages: list[netlink.Message] = []
@@ -102,16 +96,13 @@ class _FilterTable:
 
 
 class AddressGuard(_FilterTable):
-    """Controls the address guard of the network namespace in which this object is made."""
+    """Controls the address guard of the network namespace in which it is created."""
 
     def __init__(self, table: str = DEFAULT_TABLE) -> None:
-        """Open the socket to the packet filter of the kernel. Raises GuardRefused."""
+        """Open a netfilter netlink socket. Raises GuardRefused."""
         super().__init__(table)
         self._families: tuple[int, ...] = rules.FAMILIES
-        """The address families that the guard covers.
-
-        IPv6 is missing if the kernel cannot filter it. Without IPv6 in this tuple, no IPv6 address can be protected.
-        """
+        """The nftables families that the guard covers. Without kernel support for ip6, IPv6 cannot be protected."""
 
     def install(self) -> None:
         """Create the missing parts of the address guard.
@@ -125,36 +116,30 @@ class AddressGuard(_FilterTable):
             self._families = rules.FAMILIES_4
 
     def renew(self, timeout_ms: int) -> None:
-        """Let the guarded addresses answer for `timeout_ms` from now, without a gap.
-
-        Raises GuardMissing, GuardRefused.
-        """
+        """Atomically unblock the guarded addresses for `timeout_ms` from now. Raises GuardMissing, GuardRefused."""
         if timeout_ms <= 0:
             self.revoke()
             return
         if self._try_commit(rules.renewal(self._table, self._families, timeout_ms)):
             return
-        # The guard has no element that can be replaced, because this is the first renewal or the former lease has
-        # expired. The ends of the new elements for IPv4 and IPv6 may differ by a tick.
+        # There is no element to replace: this is the first renewal, or the previous lease has expired. The new IPv4 and
+        # IPv6 elements may expire a tick apart.
         for family in self._families:
             if not self._try_commit(rules.renewal(self._table, (family,), timeout_ms)):
                 self._commit([rules.lease_start(self._table, family, timeout_ms)])
 
     def revoke(self) -> None:
-        """Stop all guarded addresses from answering, now. Raises GuardMissing if there is no guard, GuardRefused."""
+        """Block all guarded addresses immediately. Raises GuardMissing if there is no guard, GuardRefused."""
         missing = [family for family in self._families if not self._try_commit([rules.lease_end(self._table, family)])]
         if missing:
             self.protected()  # raises GuardMissing if the guard is missing, and not only its lease
 
     def protect(self, address: str) -> None:
-        """Add an address to the guard, so that it answers only during a lease. Raises GuardMissing, GuardRefused."""
+        """Guard an address, so that it is blocked without a lease. Raises GuardMissing, GuardRefused."""
         self._commit([rules.guard_address(self._table, family, address) for family in rules.families_of(address)])
 
     def unprotect(self, address: str) -> None:
-        """Remove an address from the guard, so that the guard does not filter its packets any more.
-
-        Do nothing if the guard does not contain the address. Remove the address from its interface before this call.
-        """
+        """Stop guarding an address. Idempotent. Remove the address from its interface first."""
         for family in rules.families_of(address):
             self._try_commit([rules.free_address(self._table, family, address)])
 
@@ -171,7 +156,7 @@ class AddressGuard(_FilterTable):
 
 
 class Isolation(_FilterTable):
-    """Blocks all packets from and to some addresses for a short time, which the kernel ends."""
+    """Temporarily blocks all traffic from and to some addresses. The kernel lifts the block by timeout."""
 
     def block(self, addresses: Iterable[str], timeout_ms: int) -> None:
         """Block the addresses for `timeout_ms` from now. Raises GuardRefused, and then blocks nothing."""

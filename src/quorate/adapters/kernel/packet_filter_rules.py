@@ -1,21 +1,19 @@
-"""Make the nftables messages for the address guard, the packet filter that blocks addresses without a lease.
+"""Build the nftables netlink messages (linux/netfilter/nf_tables.h) for the address guard.
 
-The kernel header linux/netfilter/nf_tables.h defines these messages. A batch is a list of messages between a begin
-message and an end message. The kernel executes either the whole batch or nothing of it. The address guard has a table
-of the same name in each of the families ip, arp and ip6. Each table has these parts:
+The kernel applies a batch of messages atomically. The guard has a table of the same name in each of the families ip,
+arp and ip6, with these parts:
 
-    set guarded    addresses that answer only under a lease
-    set lease      one element, the protocol number of the family, which times out
+    set guarded    addresses that are blocked without a lease
+    set lease      one element with a timeout: the protocol number of the family
     chains         drop packets with a guarded address if the set `lease` is empty
 
-In `ip` and `ip6`, the filter checks the destination of a packet before any address translation, and the source after
-it. So the filter covers received, sent and forwarded packets, also those of translated connections. In `arp`, the
-filter drops outgoing packets if a guarded address is their sender or their target. `ip6` needs no such rule: neighbour
-advertisements are ordinary packets there, and their source is the address that they announce.
+In `ip` and `ip6`, the destination is checked before NAT and the source after it. That covers received, sent and
+forwarded packets, also of translated connections. In `arp`, outgoing packets with a guarded sender or target are
+dropped. `ip6` needs no such rule, because neighbor advertisements are ordinary packets whose source is the announced
+address.
 
-The rule for the lease is `meta protocol != @lease`. The protocol is the same for all packets of a family, so one
-element in the set `lease` is enough for all addresses. The sentinel loads this module, so this module uses only
-Python's standard library.
+The lease rule is `meta protocol != @lease`. All packets of a family have the same protocol, so one element serves all
+addresses. Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -62,7 +60,7 @@ class _Chain:
 _CHAINS: Final = {
     FAMILY_IP: (
         _Chain("arriving", 0, -310, (16,)),  # prerouting, before raw (-300): destination
-        _Chain("leaving", 4, 310, (12,)),  # postrouting, after source translation (100): source
+        _Chain("leaving", 4, 310, (12,)),  # postrouting, after SNAT (100): source
     ),
     FAMILY_ARP: (_Chain("leaving", 1, 0, (14, 24)),),  # output: sender, target
     FAMILY_IP6: (_Chain("arriving", 0, -310, (24,)), _Chain("leaving", 4, 310, (8,))),
@@ -80,10 +78,7 @@ class Entry:
 
 
 def batch(entries: Iterable[Entry], sequence: int = 1) -> bytes:
-    """Return a batch as bytes. The kernel executes either all its messages or none.
-
-    The last message of the batch asks for an acknowledgement. The kernel may answer any message with an error.
-    """
+    """Serialize an atomic batch. The last message requests an ACK; any message may return an error."""
     listed = list(entries)
     parts = [_message(_BATCH_BEGIN, netlink.REQUEST, sequence, 0, b"", _SUBSYSTEM)]
     for index, entry in enumerate(listed, start=1):
@@ -142,22 +137,21 @@ def removal(table: str, family: int) -> Entry:
 
 
 def lease_start(table: str, family: int, timeout_ms: int) -> Entry:
-    """Return the message that lets guarded addresses answer for `timeout_ms` milliseconds."""
+    """Return the message that unblocks the guarded addresses for `timeout_ms`."""
     body = _elements(table, LEASE, [_PROTOCOL[family]], timeout_ms)
     return Entry(family, _NEW_ELEMENT, netlink.CREATE, body)
 
 
 @functools.cache  # the message is part of every renewal
 def lease_end(table: str, family: int) -> Entry:
-    """Return the message that blocks all guarded addresses of a family at once."""
+    """Return the message that immediately blocks all guarded addresses of a family."""
     return Entry(family, _DELETE_ELEMENT, 0, _elements(table, LEASE, [_PROTOCOL[family]]))
 
 
 def renewal(table: str, families: Iterable[int], timeout_ms: int) -> list[Entry]:
-    """Return the messages that let guarded addresses answer for another `timeout_ms` milliseconds.
+    """Return the messages that replace the `lease` element with one that expires in `timeout_ms`.
 
-    The messages replace the element in the set `lease`. Send them in one batch, so that every packet finds either the
-    old element or the new one.
+    Send them in one batch, so that every packet sees either the old element or the new one.
     """
     return [
         entry for family in families for entry in (lease_end(table, family), lease_start(table, family, timeout_ms))
@@ -175,16 +169,13 @@ def free_address(table: str, family: int, address: str) -> Entry:
 
 
 def dump_guarded(table: str, family: int) -> bytes:
-    """Return a message that asks the kernel for the guarded addresses of a family.
-
-    The message changes nothing, so it needs no batch.
-    """
+    """Return the request that dumps the guarded addresses of a family. It needs no batch."""
     kind = (_SUBSYSTEM << 8) | _GET_ELEMENT
     return _message(kind, netlink.REQUEST | netlink.DUMP, 1, family, text(1, table) + text(2, GUARDED))
 
 
 def dumped_addresses(message: netlink.Message) -> list[str]:
-    """Return the addresses in one answer to `dump_guarded`."""
+    """Parse the addresses in one reply to `dump_guarded`."""
     listed = netlink.attributes(message.body[4:]).get(3, b"")
     keys = (netlink.attributes(element).get(1, b"") for _, element in netlink.attribute_list(listed))
     return [netlink.address_text(netlink.attributes(key)[1]) for key in keys if key]

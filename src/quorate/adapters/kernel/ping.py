@@ -1,4 +1,4 @@
-"""Ask an IP address for an echo (RFC 792 and RFC 4443), without starting a program for every question."""
+"""Send ICMP echo requests (RFC 792, RFC 4443) without spawning ping(8)."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ import struct
 from typing import Final
 
 REPEAT_S: Final = 0.5
-"""The time after which a request is sent again, so that one lost packet is not a failure."""
+"""Retransmission interval, so that one lost packet is not a failure."""
 
 
 async def ping(address: str) -> None:
-    """Return when the address has answered. The caller limits the time. Raises OSError."""
+    """Wait for an echo reply from the address. The caller applies the timeout. Raises OSError."""
     family, *_, target = socket.getaddrinfo(address, 0, flags=socket.AI_NUMERICHOST)[0]
     protocol, request, reply = (
         (socket.IPPROTO_ICMP, 8, 0) if family == socket.AF_INET else (socket.IPPROTO_ICMPV6, 128, 129)

@@ -1,7 +1,7 @@
-"""Set fabric addresses and the routes to them, by raw netlink (design §3, fabric addresses).
+"""Configure fabric addresses and their routes over raw netlink (design §3, fabric addresses).
 
-The fabric address of this node is on the loopback interface. For the fabric address of each other node there is one
-host route, which is replaced in one step. This module imports only the standard library, because the sentinel loads it.
+This node's fabric address is on the loopback interface. Each other node's fabric address has one host route, which is
+replaced atomically. Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ _UNICAST: Final = 1
 _DESTINATION, _GATEWAY, _PREFERRED_SOURCE, _VIA = 1, 5, 7, 18
 _FAMILY = struct.Struct("=H")
 _HARMLESS: Final = frozenset({0, errno.EEXIST, errno.EADDRNOTAVAIL})
-"""The errors that are ignored, because they only say that an address or route already exists or is already removed."""
+"""Ignored errnos, which only mean that the address or route already exists or is already gone."""
 _LOCAL, _ADDRESS_ATTRIBUTE = 2, 1
 
 
 class Routes:
-    """Changes addresses and routes in the network namespace in which this object is made. All methods raise OSError."""
+    """Changes addresses and routes in the network namespace in which it is created. All methods raise OSError."""
 
     def __init__(self) -> None:
         self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
@@ -41,7 +41,7 @@ class Routes:
         self._socket.close()
 
     def own(self, address: str) -> None:
-        """Give the loopback interface an address. Do nothing if the interface already has this address."""
+        """Add an address to the loopback interface. Idempotent."""
         value = netlink.address_bytes(address)
         body = (
             _ADDRESS.pack(socket.AF_INET, 32, 0, 0, socket.if_nametoindex("lo"))
@@ -51,7 +51,7 @@ class Routes:
         self._change(_NEW_ADDRESS, netlink.CREATE | netlink.REPLACE, body)
 
     def disown(self, address: str) -> None:
-        """Remove an address from the loopback interface. Do nothing if the interface does not have this address."""
+        """Remove an address from the loopback interface. Idempotent."""
         body = (
             _ADDRESS.pack(socket.AF_INET, 32, 0, 0, socket.if_nametoindex("lo"))
             + netlink.attribute(_LOCAL, netlink.address_bytes(address))
@@ -59,7 +59,7 @@ class Routes:
         self._change(_DELETE_ADDRESS, 0, body)
 
     def route(self, address: str, gateway: str, source: str) -> None:
-        """Send packets for `address` over `gateway` from now on. An existing route to `address` is replaced."""
+        """Add or replace the host route to `address` via `gateway`."""
         body = (
             _ROUTE.pack(socket.AF_INET, 32, 0, 0, _MAIN_TABLE, _PROTOCOL_STATIC, 0, _UNICAST, 0)
             + netlink.attribute(_DESTINATION, netlink.address_bytes(address))
@@ -76,10 +76,9 @@ class Routes:
 
 
 def _next_hop(gateway: str) -> bytes:
-    """Return the part of a netlink message that names the gateway of a route.
+    """Return the netlink attribute for a route's gateway.
 
-    An IPv4 address may be reached over an IPv6 neighbour (RFC 5549; Linux 5.2). So fabric addresses work on IPv6
-    networks.
+    An IPv4 route may have an IPv6 next hop (RFC 5549; Linux 5.2), so fabric addresses work on IPv6 networks.
     """
     value = netlink.address_bytes(gateway)
     if ":" not in gateway:

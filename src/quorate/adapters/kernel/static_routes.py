@@ -1,10 +1,10 @@
-"""Save static routes, and add them again after their address has returned (man 7 rtnetlink).
+"""Save static routes, and restore them when their address is added again (rtnetlink(7)).
 
-With an IPv4 address, the kernel deletes the routes that have it as their source. With the last address of an interface,
-it deletes all routes over this interface. An IPv6 route stays, but loses its source. The kernel announces none of this.
-Routing daemons and the kernel restore their own routes, so only those of `ip route add` and the like are saved.
+Deleting an IPv4 address deletes the routes that use it as their source. Deleting the last address of an interface
+deletes all routes through it. An IPv6 route stays, but loses its source. The kernel sends no notification of this.
+Routing daemons and the kernel restore their own routes, so only those from `ip route add` and the like are saved.
 
-The sentinel loads this module, so this module uses only Python's standard library.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ _FAMILY_AT, _PROTOCOL_AT, _SCOPE_AT = 0, 5, 6
 _STATIC: Final = frozenset({3, 4})  # RTPROT_BOOT, RTPROT_STATIC
 _SOURCE, _MULTIPATH, _STATISTICS, _NEXT_HOP_ID = 7, 9, 12, 30
 _NEXT_HOP: Final = frozenset({4, 5, _MULTIPATH, 18, 21, 22})
-"""The attributes that the kernel lists beside the id of a next hop, but refuses beside it."""
+"""Attributes that the kernel dumps together with a nexthop ID, but rejects together with it."""
 _ON_LINK: Final = 0x4
-"""The only flag of a route that is a setting. The others report a state, and the kernel refuses them."""
+"""RTNH_F_ONLINK, the only configurable route flag. The others report state, and the kernel rejects them."""
 _CACHED: Final = 0x200
 _HOP = struct.Struct("=HB")  # the beginning of struct rtnexthop: length and flags
 
@@ -54,7 +54,7 @@ def static_routes() -> list[StaticRoute] | None:
 
 
 def parse_route(listed: bytes) -> StaticRoute | None:
-    """Return a route that the kernel has listed, or None if it is not static."""
+    """Parse a route from a kernel dump. Return None if it is not static."""
     header, flags = _HEADER.unpack_from(listed)
     if header[_PROTOCOL_AT] not in _STATIC or flags & _CACHED:
         return None

@@ -1,12 +1,10 @@
-"""Controls the watchdog of a machine: a device of the kernel, or in tests a file that replaces this device.
+"""Control the machine's watchdog: a kernel device, or a file that fakes it in tests.
 
-A Linux watchdog is armed when its device is opened, and each write to the device delays the reset. If the letter V is
-written before the device is closed, the watchdog is disarmed. This module refuses drivers that do not support this
-letter (WDIOF_MAGICCLOSE) or that forbid disarming (nowayout). With them, a clean stop would reset the machine. See
-Documentation/watchdog/watchdog-api.rst of the kernel.
+Opening the device arms the watchdog, each write pings it, and writing V before closing disarms it. Drivers without
+magic close (WDIOF_MAGICCLOSE) or with nowayout are rejected, because a clean stop would reset the machine. See the
+kernel's Documentation/watchdog/watchdog-api.rst.
 
-`node.sentinel.watchdog` decides when the watchdog is armed, signalled and disarmed. Standard library only: the sentinel
-loads this module.
+`node.sentinel.watchdog` decides when to arm, ping and disarm. Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -28,22 +26,22 @@ SUPPORT_BYTES: Final = 40
 MAGIC_CLOSE: Final = 0x0100
 SET_TIMEOUT_KNOWN: Final = 0x0080
 FIRST_WATCHDOG: Final = os.makedev(10, 130)
-"""The number of /dev/watchdog. It is a second device for watchdog0, and the kernel describes only watchdog0."""
+"""Device number of /dev/watchdog, an alias of watchdog0 that has no sysfs attributes of its own."""
 
 
 class WatchdogRefused(Exception):
-    """Raised if the watchdog must not be armed. The text says why."""
+    """Raised if the watchdog must not be armed. The message says why."""
 
 
 class Watchdog(Protocol):
-    """A watchdog, which resets the machine if it is armed and gets no signal in time."""
+    """A watchdog, which resets the machine if it is armed and not pinged in time."""
 
     def arm(self, timeout_s: int) -> float:
-        """Arm the watchdog and return its real time-out in seconds. Raises WatchdogRefused, OSError."""
+        """Arm the watchdog and return its actual timeout in seconds. Raises WatchdogRefused, OSError."""
         ...
 
     def signal(self) -> None:
-        """Delay the reset until one time-out from now. Raises OSError."""
+        """Ping the watchdog, which restarts its timeout. Raises OSError."""
         ...
 
     def disarm(self) -> None:
@@ -60,7 +58,7 @@ class DeviceWatchdog:
         self._device = -1
 
     def arm(self, timeout_s: int) -> float:
-        """Open the device, set its time-out and read the time-out back. Raises WatchdogRefused, OSError."""
+        """Open the device, set its timeout and read it back. Raises WatchdogRefused, OSError."""
         number = self._path.stat().st_rdev  # the path can be a link, or have any name
         description = (
             "class/watchdog/watchdog0"
@@ -95,14 +93,11 @@ class DeviceWatchdog:
         return float(number[0])
 
     def signal(self) -> None:
-        """Write one byte to the device, which delays the reset. Raises OSError."""
+        """Ping the watchdog by writing one byte. Raises OSError."""
         os.write(self._device, b"\0")
 
     def disarm(self) -> None:
-        """Write the letter V and close the device. Raises OSError.
-
-        A watchdog that a former process has armed is disarmed, too.
-        """
+        """Write V and close the device, also if a previous process armed it. Raises OSError."""
         device = self._device if self._device >= 0 else os.open(self._path, os.O_WRONLY | os.O_CLOEXEC)
         self._device = -1
         try:
@@ -112,7 +107,7 @@ class DeviceWatchdog:
 
 
 class FileWatchdog:
-    """A regular file that records what a watchdog would have been told. The file never resets a machine."""
+    """A fake watchdog that records its state in a regular file, and never resets the machine."""
 
     def __init__(self, path: Path, now: Callable[[], float]) -> None:
         self._path = path
@@ -128,13 +123,13 @@ class FileWatchdog:
             self._state = json.loads(path.read_text())
 
     def arm(self, timeout_s: int) -> float:
-        """Record that the watchdog is armed, and return the time-out."""
+        """Record that the watchdog is armed, and return the timeout."""
         times = int(str(self._state["times_armed"])) + 1
         self._record(armed=True, timeout_s=timeout_s, signalled_at=self._now(), signals=0, times_armed=times)
         return float(timeout_s)
 
     def signal(self) -> None:
-        """Record when the watchdog got a signal."""
+        """Record a ping."""
         self._record(signalled_at=self._now(), signals=int(str(self._state["signals"])) + 1)
 
     def disarm(self) -> None:

@@ -1,6 +1,6 @@
-"""Starts programs so that no process of a program can outlive it.
+"""Run programs in sandboxes, so that no process can outlive its program.
 
-`launcher` runs in the resource host, and `helper` and `init` run in processes of their own.
+`launcher` runs in the resource host. `helper` and `first_process` run in their own processes.
 
-This file must import nothing, because the helper loads this file and must start in a few milliseconds.
+Keep this file free of imports: the helper loads it, and must start in a few milliseconds.
 """

@@ -1,7 +1,6 @@
-"""The user account under which a program runs, and under which this process can act for a moment.
+"""The user account that a program runs as, or that this process temporarily impersonates.
 
-When this process acts as the user, only its effective user changes, and it is changed back afterwards. So the user can
-neither trace nor signal this process.
+Impersonation changes only the effective UID, so the user can neither ptrace nor signal this process.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from quorate.adapters.process import kernel
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """The account of one user of this machine."""
+    """A local user account."""
 
     name: str
     folder: str
@@ -31,7 +30,7 @@ class Account:
         return cls(name, found.pw_dir, found.pw_uid, found.pw_gid)
 
     def become(self) -> None:
-        """Change this process to this user for good. Raises OSError."""
+        """Drop privileges to this user permanently. Raises OSError."""
         if os.geteuid() == 0:
             os.initgroups(self.name, self.group)
             os.setgid(self.group)
@@ -41,9 +40,9 @@ class Account:
 
     @contextlib.contextmanager
     def impersonate(self) -> Iterator[None]:
-        """Let this process, which belongs to root, act as this user during the `with` block."""
+        """Switch this root process's effective user and groups to this account for the `with` block."""
         user, group, groups = os.geteuid(), os.getegid(), os.getgroups()
-        at_parents_end = kernel.signal_of_parents_end()  # a change of user clears this signal
+        at_parents_end = kernel.signal_of_parents_end()  # changing the UID clears the parent-death signal
         os.initgroups(self.name, self.group)
         os.setegid(self.group)
         os.seteuid(self.user)

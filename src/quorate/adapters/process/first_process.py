@@ -1,16 +1,14 @@
-"""The first process of a sandbox.
+"""The init process (PID 1) of a sandbox's PID namespace.
 
-The first process has a process-id namespace of its own, and the programs of the sandbox run in this namespace. When the
-first process ends, the kernel kills all other processes of the namespace. So the end of the first process proves that
-no process of the sandbox is left. The parent of the first process is the resource host. When the host ends, the kernel
-kills the first process (parent-death signal).
+When init exits, the kernel kills all other processes in the namespace, so its exit proves that the sandbox is empty.
+Its parent is the resource host, and a parent-death signal kills it when the host exits.
 
-The first process is the parent of every program in the sandbox, and of every orphan. It reads their exit statuses, and
-reports them to the resource host. Nothing else in the sandbox has to wait for a program.
+Init is the parent of every program and orphan in the sandbox. It reaps them, and reports their exit statuses to the
+resource host.
 
-The first process is a few lines of Perl, because Perl is a part of every Debian system and needs a tenth of the memory
-of Python. A shell cannot do this work. It does not report the exit status of a process that it has not started itself.
-Between a program and its parent, a shell would also remove environment variables with names such as `discovery.type`.
+It is a few lines of Perl, which every Debian system has and which needs a tenth of Python's memory. A shell would not
+do: it reports no exit status for processes that it did not start. As a wrapper, it would also drop environment
+variables with names such as `discovery.type`.
 """
 
 from __future__ import annotations
@@ -34,25 +32,24 @@ while (sysread(STDIN, $_, 1)) {{
     syswrite(STDOUT, "{EMPTY}\\n");
 }}
 """
-"""Wait for a byte, which says that a program was started. Report the exit status of each process that ends, and report
-when none is left. Then wait for the next byte. The input ends if the resource host has ended."""
+"""Init's loop: wait for a byte that announces a started program, then reap and report each process until none is
+left. Exit on EOF, which means that the resource host has exited."""
 
 
 def namespaces() -> int:
-    """Return the kinds of namespaces that each sandbox of this process gets, as flags, without the mount namespace.
+    """Return the CLONE_NEW* flags for this process's sandboxes, except the mount namespace.
 
-    Only root may make a process-id namespace. Other users may do it within a user namespace of their own.
+    Without root, a PID namespace also requires a user namespace.
     """
     return kernel.CLONE_NEWPID | (0 if os.geteuid() == 0 else kernel.CLONE_NEWUSER)
 
 
 def make_first_process(kinds: int, control_group: str, wake: int, status: int) -> None:
-    """Fork the first process of a new sandbox with namespaces of these kinds.
+    """Fork the init process of a new sandbox, with the namespace flags `kinds`.
 
-    With the folder of a `control_group`, the process is the guard of a machine sandbox (`guard_process`).
-
-    `wake` becomes the standard input of the first process, and `status` its standard output. The first process writes
-    these lines: its pid (0 if there is no such process), and then `ready`, or the reason why it could not start.
+    Given a `control_group` directory, the process is instead the guard of a machine sandbox (`guard_process`). `wake`
+    becomes its stdin, and `status` its stdout. It writes a line with its PID (0 if the fork failed), and then `ready`
+    or an error message.
     """
     user, group = os.geteuid(), os.getegid()
     try:
@@ -74,7 +71,7 @@ def _explain(problem: OSError, user: int) -> str:
 
 def _become_first_process(kinds: int, control_group: str, wake: int, status: int, user: int, group: int) -> NoReturn:
     try:
-        # /proc still belongs to the namespace of the host, and so names the process as the host sees it.
+        # /proc is still the resource host's, so this is the PID as the host sees it.
         os.write(status, f"{os.readlink('/proc/self')}\n".encode())  # noqa: PTH115 - fewer steps in this process
         if not control_group:  # a guard must outlive the host
             kernel.die_with_parent(signal.SIGKILL)
@@ -85,7 +82,7 @@ def _become_first_process(kinds: int, control_group: str, wake: int, status: int
         if kinds & kernel.CLONE_NEWNS and control_group:
             guard_process.hide_login_manager()
         elif kinds & kernel.CLONE_NEWNS:
-            kernel.mount("none", "/proc", "none", kernel.MS_PRIVATE)  # all other mounts still reach the node
+            kernel.mount("none", "/proc", "none", kernel.MS_PRIVATE)  # all other mounts still propagate to the node
             kernel.mount("proc", "/proc", "proc", kernel.MS_NOSUID | kernel.MS_NODEV | kernel.MS_NOEXEC)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         os.setsid()

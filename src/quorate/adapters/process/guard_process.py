@@ -1,11 +1,10 @@
-"""The guard of a machine sandbox: the process that ends the sandbox if its resource host dies (decision 0206).
+"""The guard process, which kills a machine sandbox if its resource host dies (decision 0206).
 
-The processes of a machine sandbox are in a control group, and the guard is outside of it. The guard waits for the end
-of its standard input, which only the resource host keeps open. Like the first process of other sandboxes, it is a few
-lines of Perl.
+The guard stays outside the sandbox's cgroup, and waits for EOF on a pipe that only the resource host holds open. Like
+the init process of other sandboxes, it is a few lines of Perl.
 
-The guard also has the mount namespace of the sandbox. There, systemd's login manager seems not to run. Otherwise `su`,
-`runuser` and `sudo` would open a session, and systemd would move the service out of the control group (pam_systemd(8)).
+It also holds the sandbox's mount namespace, in which systemd-logind is hidden. Otherwise `su`, `runuser` and `sudo`
+would open a session, and systemd would move the service out of the cgroup (pam_systemd(8)).
 """
 
 from __future__ import annotations
@@ -25,18 +24,18 @@ while (open(KILL, ">", "$ARGV[0]/cgroup.kill")) {
     rmdir($ARGV[0]) or select(undef, undef, undef, 0.01);
 }
 """
-"""Wait for the end of the input. Then kill the processes of the control group, until it is removed."""
+"""Wait for EOF on stdin, then kill the cgroup's processes until it can be removed."""
 
 _SYSTEMD: Final = Path("/run/systemd")
 _LOGIN_MANAGER: Final = frozenset({"seats", "io.systemd.Login"})
-"""What pam_systemd looks for in /run/systemd. Without the folder `seats`, it does nothing."""
+"""What pam_systemd looks for in /run/systemd. Without `seats`, it does nothing."""
 _ORIGINAL: Final = ".machine"
 
 
 def hide_login_manager() -> None:
-    """Replace /run/systemd by a folder with links to everything in it, except the login manager. Raises OSError.
+    """Overmount /run/systemd with symlinks to all its entries except logind's. Raises OSError.
 
-    Call this function in a new mount namespace. Afterwards, mounts below /run do not reach the machine. All others do.
+    Call it in a new mount namespace. Afterwards, only mounts below /run no longer propagate to the machine.
     """
     if not (_SYSTEMD / "system").is_dir():
         return
@@ -47,5 +46,5 @@ def hide_login_manager() -> None:
     _SYSTEMD.chmod(0o755)
     (_SYSTEMD / _ORIGINAL).mkdir()
     kernel.mount(f"/proc/self/fd/{original}", str(_SYSTEMD / _ORIGINAL), "none", kernel.MS_BIND)
-    for name in names:  # links stay right if systemd replaces its sockets
+    for name in names:  # symlinks stay valid if systemd replaces its sockets
         (_SYSTEMD / name).symlink_to(f"{_ORIGINAL}/{name}")

@@ -1,14 +1,13 @@
-"""The helper: a small process beside a resource host that starts programs for it.
+"""The process helper: a small fork server that starts programs for a resource host.
 
-A host has 25 MB, threads and an event loop, so forking it is slow and risky. Therefore a small Python process, the
-helper, forks when the host asks it to, which takes about a millisecond. The helper also reads the output of programs,
-because a busy host must not make a program wait.
+The host has 25 MB, threads and an event loop, so forking it is slow and risky. The helper forks in about a millisecond.
+It also reads the programs' output, so that a busy host never blocks a program.
 
-When the host dies, the kernel kills the helper and the first processes of all sandboxes (parent-death signal). When a
-helper dies, no program ends: the host starts a new helper, and hands over the sandboxes and outputs.
+If the host dies, parent-death signals kill the helper and the init processes of all sandboxes. If the helper dies,
+programs keep running: the host starts a new one, and hands over the sandboxes and outputs.
 
-The helper also watches the lease, for the case that both the host and the sentinel are stopped. Then it kills all
-sandboxes. It is enough if one of these three processes runs (design §2).
+The helper also watches the lease, and kills all sandboxes on expiry if both the host and the sentinel are stopped. Any
+one of the three is enough (design §2).
 """
 
 from __future__ import annotations
@@ -57,19 +56,18 @@ from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.lease_page import LeaseReader
 
 LEASE_CHECK_S: Final = 1.0
-"""The longest time between two reads of the lease, in seconds. The helper reads the lease again because it can be ended
-early."""
+"""Maximum seconds between two reads of the lease, which can be revoked early."""
 SLACK_S: Final = 0.01
 """Seconds that the helper waits longer than the resource host itself before it kills all programs."""
 KILL_RETRY_S: Final = 0.2
-"""The time between two attempts to kill the sandboxes after the end of the lease, in seconds."""
+"""Seconds between attempts to kill the sandboxes after the lease has expired."""
 _CHUNK_BYTES: Final = 65536
 
 
 def main() -> None:
-    """Carry out requests until the host ends.
+    """Serve requests until the host exits.
 
-    This process has three arguments: descriptor of the socket, pid of the host, and path of the lease page or `-`.
+    The arguments are the socket descriptor, the host's PID, and the path of the lease page or `-`.
     """
     _leave_limits_of_host()
     control = socket.socket(fileno=int(sys.argv[2]))
@@ -78,15 +76,15 @@ def main() -> None:
     if os.getppid() != int(sys.argv[3]):
         return  # the host died before the signal was set
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for the children of the helper
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel reaps the helper's children
     lease = LeaseReader(Path(sys.argv[4])) if sys.argv[4] != "-" else None
     helper = _Helper(control, lease)
-    gc.freeze()  # the present objects stay in memory that is shared with the children
+    gc.freeze()  # avoid copy-on-write in the children
     helper.run()
 
 
 def _leave_limits_of_host() -> None:
-    """Remove the limits of the resource host from this process, and so from all programs that it starts."""
+    """Lift the resource host's rlimit and cgroup limits, so that programs do not inherit them."""
     _, most = resource.getrlimit(resource.RLIMIT_DATA)
     resource.setrlimit(resource.RLIMIT_DATA, (most, most))
     if procs_file := os.environ.get(GROUP_VARIABLE):
@@ -104,9 +102,9 @@ class _Helper:
             0 if self._is_weak else kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
         )
         self._sandboxes: dict[int, int] = {}
-        """The pid handles of the first processes of all sandboxes, by pid."""
+        """The pidfd of each sandbox's init process, by PID."""
         self._control_groups: dict[int, Path] = {}
-        """The control groups of the machine sandboxes, by the pid handles of their guards."""
+        """The cgroup of each machine sandbox, by its guard's pidfd."""
         self._outputs: dict[int, Output] = {}
         """Where the output of each program goes, by the descriptor from which the output is read."""
         self._losses_reported_s = 0.0
@@ -114,7 +112,7 @@ class _Helper:
         self._poll.register(control, select.EPOLLIN)
 
     def run(self) -> None:
-        """Carry out requests, and pass on the output of programs. Return if the host has closed the socket."""
+        """Serve requests and forward program output, until the host closes the socket."""
         while True:
             for descriptor, _ in self._poll.poll(min(self._guard_lease(), self._report_losses())):
                 if descriptor == self._control.fileno():
@@ -128,9 +126,9 @@ class _Helper:
                     self._forget_sandbox(descriptor)
 
     def _guard_lease(self) -> float:
-        """Kill all sandboxes if the lease, and the time for their end, are over. Return when to look again.
+        """Kill all sandboxes if the lease and its grace period have expired. Return seconds until the next check.
 
-        Normally the host ends its programs long before this moment.
+        Normally the host stops its programs long before that.
         """
         if self._lease is None or not self._sandboxes:
             return PERIOD_S
@@ -148,7 +146,7 @@ class _Helper:
         return KILL_RETRY_S
 
     def _report_losses(self) -> float:
-        """Report now and then how much output was dropped. Return when to look again."""
+        """Periodically report how much output was dropped. Return seconds until the next report."""
         now_s = time.monotonic()
         if now_s - self._losses_reported_s >= PERIOD_S:
             self._losses_reported_s = now_s
@@ -157,7 +155,7 @@ class _Helper:
         return self._losses_reported_s + PERIOD_S - now_s
 
     def _carry_out(self, request: Request, files: list[int]) -> None:
-        for descriptor in files:  # a program that inherits these pipes could report a false end
+        for descriptor in files:  # a program that inherits these pipes could forge an exit report
             os.set_inheritable(descriptor, False)
         try:
             match request:
@@ -182,7 +180,7 @@ class _Helper:
                     files.clear()
                 case _ as unreachable:
                     assert_never(unreachable)
-        except (OSError, KeyError) as problem:  # KeyError: the sandbox has ended
+        except (OSError, KeyError) as problem:  # KeyError: the sandbox is gone
             if isinstance(request, StartProgram):
                 os.write(files[1], f"0\nsandbox: {problem}".encode())
         for descriptor in files:
@@ -199,7 +197,7 @@ class _Helper:
         self._poll.register(output, select.EPOLLIN)
 
     def _pass_on(self, descriptor: int) -> None:
-        """Pass on the output that is waiting. At its end, close its files."""
+        """Forward pending output. On EOF, close its files."""
         try:
             data = os.read(descriptor, _CHUNK_BYTES)
         except BlockingIOError:
@@ -212,7 +210,6 @@ class _Helper:
         self._outputs.pop(descriptor).close()
 
     def _forget_sandbox(self, handle: int) -> None:
-        """Forget a sandbox whose first process has ended."""
         self._poll.unregister(handle)
         os.close(handle)
         if (folder := self._control_groups.pop(handle, None)) is not None:

@@ -1,6 +1,6 @@
-"""Calls functions of the kernel that Python 3.11 does not offer: clone, prctl, capset, unshare, setns and mounts.
+"""ctypes wrappers for system calls that Python 3.11 lacks: clone, prctl, capset, unshare, setns, mount.
 
-The calls go through the C library. Every function of this module raises OSError if its call returned -1.
+All functions raise OSError on failure.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ MS_SLAVE: Final = 1 << 19
 
 _CLONE_PARENT: Final = 0x8000
 _CLONE_CALL: Final = {"x86_64": 56, "aarch64": 220}
-"""The number of the system call `clone`, by the name of the processor architecture."""
+"""The syscall number of `clone`, by CPU architecture."""
 _MNT_DETACH: Final = 2
 _TIMER_ABSTIME: Final = 1
 _PR_SET_PDEATHSIG: Final = 1
@@ -51,15 +51,12 @@ def _raise_on_error(result: int, call: str) -> None:
 
 
 def die_with_parent(signal_number: int) -> None:
-    """Let the kernel send this signal to this process when its parent ends.
-
-    A change of user clears this setting. Therefore call this function after the change of user (prctl(2)).
-    """
+    """Set the parent-death signal. A UID change clears it, so call this afterwards (prctl(2))."""
     _raise_on_error(_LIBRARY.prctl(_PR_SET_PDEATHSIG, signal_number, 0, 0, 0), "prctl")
 
 
 def signal_of_parents_end() -> int:
-    """Return the signal that this process gets when its parent ends. 0 means no signal."""
+    """Return the parent-death signal, or 0 if none is set."""
     number = ctypes.c_int()
     _raise_on_error(_LIBRARY.prctl(_PR_GET_PDEATHSIG, ctypes.byref(number), 0, 0, 0), "prctl")
     return number.value
@@ -71,17 +68,17 @@ def become_subreaper() -> None:
 
 
 def forbid_new_privileges() -> None:
-    """Forbid this process and its children to gain privileges by setuid programs or file capabilities."""
+    """Set no_new_privs, so that setuid bits and file capabilities grant nothing from now on."""
     _raise_on_error(_LIBRARY.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), "prctl")
 
 
 def set_timer_slack(slack_us: int) -> None:
-    """Let the kernel end each wait of this process and of its children up to so many microseconds late."""
+    """Set the timer slack of this process and its children, in microseconds."""
     _raise_on_error(_LIBRARY.prctl(_PR_SET_TIMERSLACK, 1000 * slack_us, 0, 0, 0), "prctl")
 
 
 def timer(after_s: float) -> int:
-    """Return a descriptor that becomes readable after this time, which is more than 0 and less than a second."""
+    """Create a one-shot timerfd. `after_s` must be greater than 0 and less than 1."""
     descriptor: int = _LIBRARY.timerfd_create(time.CLOCK_MONOTONIC, os.O_CLOEXEC)
     _raise_on_error(descriptor, "timerfd_create")
     once = (ctypes.c_long * 4)(0, 0, 0, round(after_s * 1e9))
@@ -91,9 +88,9 @@ def timer(after_s: float) -> int:
 
 @contextlib.contextmanager
 def killed_at(boot_time_s: float) -> Iterator[None]:
-    """Let the kernel kill this process if it is still in this context at that time, in seconds since boot.
+    """Have the kernel send SIGKILL if this process is still in the block at this CLOCK_BOOTTIME time.
 
-    So no step of the context is done later, even if the process is stopped just before the step.
+    So nothing in the block can run late, even if the process is stopped in between.
     """
     event = (ctypes.c_int * 16)(0, 0, signal.SIGKILL)  # struct sigevent: a value of 8 bytes, the signal, SIGEV_SIGNAL
     timer_id = ctypes.c_void_p()
@@ -107,16 +104,13 @@ def killed_at(boot_time_s: float) -> Iterator[None]:
 
 
 def forbid_capabilities(numbers: Iterable[int]) -> None:
-    """Remove these capabilities from every program that this process or its children execute from now on."""
+    """Drop capabilities from the bounding set, which affects every program executed from now on."""
     for number in numbers:
         _raise_on_error(_LIBRARY.prctl(_PR_CAPBSET_DROP, number, 0, 0, 0), "prctl")
 
 
 def give_up_capabilities(numbers: Iterable[int]) -> None:
-    """Remove these capabilities from this thread and the threads that it starts.
-
-    A program that this thread executes as root has the capabilities again.
-    """
+    """Drop capabilities from this thread and the threads that it starts. An exec as root regains them."""
     header = (ctypes.c_uint32 * 2)(*_CAPABILITY_HEADER)
     sets = (ctypes.c_uint32 * 6)()  # effective, permitted, inheritable: the lower 32 bits of each, then the upper ones
     _raise_on_error(_LIBRARY.capget(header, sets), "capget")
@@ -127,29 +121,28 @@ def give_up_capabilities(numbers: Iterable[int]) -> None:
 
 
 def fork_sibling(namespaces: int) -> int:
-    """Fork a child that belongs to the parent of this process, and that is in new namespaces of these kinds.
+    """Clone a sibling (CLONE_PARENT) into new namespaces. Return 0 in the child, else the child's PID.
 
-    Return 0 in the child, and the pid of the child in this process. The C library and Python do not know about this
-    fork. Therefore only a process with a single thread may call this function, and the child must soon execute a
-    program.
+    This bypasses the fork handlers of libc and Python. So the caller must be single-threaded, and the child must exec
+    soon.
     """
     number = _CLONE_CALL.get(os.uname().machine)
     if number is None:
         raise OSError(errno.ENOSYS, f"clone: the number of this call is unknown for {os.uname().machine}")
     flags = ctypes.c_ulong(_CLONE_PARENT | namespaces | signal.SIGCHLD)
-    # PyDLL keeps the lock of the interpreter. After CDLL, the child would wait for a lock that nobody releases.
+    # PyDLL keeps the GIL. With CDLL, the child could wait forever to reacquire it.
     pid: int = ctypes.PyDLL(None, use_errno=True).syscall(number, flags, None, None, None, None)
     _raise_on_error(pid, "clone")
     return pid
 
 
 def unshare(flags: int) -> None:
-    """Move this process into new namespaces of these kinds. With CLONE_NEWPID, only its later children are moved."""
+    """Call unshare(2). CLONE_NEWPID affects only future children."""
     _raise_on_error(_LIBRARY.unshare(flags), "unshare")
 
 
 def enter_namespace(descriptor: int, kind: int) -> None:
-    """Move this process into the namespace of a descriptor. With CLONE_NEWPID, only its later children are moved."""
+    """Call setns(2). CLONE_NEWPID affects only future children."""
     _raise_on_error(_LIBRARY.setns(descriptor, kind), "setns")
 
 
@@ -160,7 +153,7 @@ def mount(source: str, target: str, kind: str, flags: int) -> None:
 
 
 def change_root(folder: str) -> None:
-    """Make a mount point the root of the mount namespace, and remove every mount that is not below it."""
+    """Pivot the root of the mount namespace to a mount point, and detach the old root."""
     os.chdir(folder)
     _raise_on_error(_LIBRARY.pivot_root(b".", b"."), "pivot_root")
     _raise_on_error(_LIBRARY.umount2(b".", _MNT_DETACH), "umount2")

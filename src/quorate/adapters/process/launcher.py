@@ -1,14 +1,12 @@
-"""Start, watch, stop and kill programs from the resource host (design §2(c)).
+"""Start, monitor, stop and kill programs from the resource host (design §2(c)).
 
-Every program is in a sandbox (see `sandbox`). The caller's function `register` registers the first process of a sandbox
-with the sentinel before any program starts there. `launch` starts one program in a sandbox of its own, and returns when
-the program has begun to run. `open_sandbox` makes a sandbox for several calls.
+Every program runs in a sandbox (see `sandbox`), whose init process the `register` callback first registers with the
+sentinel. `launch` starts one program in its own sandbox. `open_sandbox` creates a sandbox for several calls.
 
-The event loop sees the end of a sandbox through a pid handle, at once and without polling. This handle becomes readable
-only when all processes of the sandbox have ended.
+The event loop watches each sandbox through a pidfd, which becomes readable only when all its processes have exited.
 
-Log files may be on a disk that does not answer any more. Then a process that writes to such a file stands still.
-Therefore a helper of its own writes the log files of each folder, and programs with other logs are not affected.
+A write to a log file on an unresponsive disk blocks. So each log directory has its own helper, and programs that log
+elsewhere are unaffected.
 """
 
 from __future__ import annotations
@@ -35,27 +33,22 @@ from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.tasks import start_task
 
 Registration = Callable[[int, int], Awaitable[None]]
-"""Registers the first process of a sandbox with the sentinel before a program starts there.
+"""Callback that registers a sandbox's init process with the sentinel before any program starts in it.
 
-The arguments are the pid and the start time in ticks. To refuse the process, the function raises an error.
-"""
+It takes the PID and the start time in ticks, and raises to reject the process."""
 
 LAST_OUTPUT_LIMIT_S: Final = 1.0
-"""The longest time between the end of a program and the report of its end, in seconds.
-
-In this time, the last output of the program normally reaches its log. If it takes longer, the output is not lost.
-"""
+"""Maximum seconds to wait for a program's final output before its exit is reported. Later output is not lost."""
 OPENINGS: Final = 4
-"""How many sandboxes are opened at the same time.
+"""Maximum number of sandboxes created concurrently.
 
-If hundreds of programs must start, the first ones then run early. Otherwise all of them would be ready only at the end.
-"""
+If hundreds of programs start together, the first ones then run early instead of all becoming ready at the end."""
 SPARE_KEPT_S: Final = 30.0
-"""The longest time for which a spare sandbox waits for its program, in seconds."""
+"""Seconds after which an unused spare sandbox is discarded."""
 SPARES_MOST: Final = 200
-"""The largest number of spare sandboxes. Each takes about 2 MB of memory."""
+"""Maximum number of spare sandboxes. Each takes about 2 MB of memory."""
 CALL_OUTPUT_LIMIT_BYTES: Final = 100_000
-"""The largest output of a call that its caller gets. The rest of the output is dropped."""
+"""Maximum output that `Launcher.call` returns. The rest is dropped."""
 
 
 class Launch(LocalValue, kw_only=True):
@@ -74,23 +67,23 @@ class Launch(LocalValue, kw_only=True):
     stop_signal: int = signal.SIGTERM
     ends_with_last: bool = False
     open_files: int = 0
-    """The largest number of files that each process may have open. 0 means as many as the cluster service may have."""
+    """RLIMIT_NOFILE for each process. 0 inherits the daemon's limit."""
     has_network: bool = True
     allow_new_privileges: bool = False
     """True if processes of the program may gain privileges by setuid or file capabilities, as sudo does."""
     oom_score_adj: int = 0
     groups: tuple[str, ...] = ()
-    """The `cgroup.procs` files of the control groups that the program joins."""
+    """The `cgroup.procs` files of the cgroups that the program joins."""
     socket: str = ""
     """The path of a socket that only the user of this program and root may use. Empty if there is none."""
     secrets: tuple[str, ...] = ()
-    """The texts that are hidden in logs. The caller of `Launcher.call` gets the true output, to parse it."""
+    """Strings to mask in logs. `Launcher.call` returns the output unmasked, for parsing."""
 
 
 class Exit(LocalValue):
-    """How the first process of a program ended: its exit code, or the signal that killed it.
+    """The exit code of a program's main process, or the signal that killed it.
 
-    Both are None if the process was killed together with its sandbox.
+    Both are None if it was killed together with its sandbox.
     """
 
     code: int | None = None
@@ -98,14 +91,14 @@ class Exit(LocalValue):
 
     @classmethod
     def of(cls, exit_code: int | None) -> Exit:
-        """Return the end that `Sandbox.start` reports as one number, which is negative for a signal."""
+        """Convert an exit code from `Sandbox.start`, which is negative for a signal."""
         if exit_code is None or exit_code >= 0:
             return cls(exit_code)
         return cls(signal_number=-exit_code)
 
 
 class ContainedProcess:
-    """One running program, with all processes that it started, in a sandbox of its own."""
+    """A running program and its descendants, in their own sandbox."""
 
     def __init__(
         self, launch: Launch, sandbox: Sandbox, end: asyncio.Future[int | None], output: ProgramOutput
@@ -124,18 +117,15 @@ class ContainedProcess:
         return self._sandbox.running
 
     async def wait(self) -> Exit:
-        """Wait until all processes of the program have ended."""
+        """Wait until all processes of the program have exited."""
         return await asyncio.shield(self._finishing)
 
     def on_end(self, call: Callable[[Exit], None]) -> None:
-        """Call this function from the event loop when all processes of the program have ended."""
+        """Register a callback for when all processes of the program have exited."""
         self._finishing.add_done_callback(lambda ended: call(ended.result()))
 
     async def stop(self, grace_s: float) -> Exit:
-        """Send the stop signal to all processes of the program, and kill those that still run after `grace_s`.
-
-        Return when all processes of the program have ended.
-        """
+        """Send the stop signal to all processes, kill them after `grace_s`, and wait until they have exited."""
         self._stopping = True
         self._sandbox.send_signals(ALL_PROCESSES, self._launch.stop_signal, signal.SIGCONT)
         with contextlib.suppress(TimeoutError):
@@ -144,7 +134,7 @@ class ContainedProcess:
         return await self.kill()
 
     async def kill(self) -> Exit:
-        """Kill all processes of the program, and return when they have ended."""
+        """Kill all processes of the program, and wait until they have exited."""
         self._sandbox.kill()
         return await self.wait()
 
@@ -161,37 +151,37 @@ class ContainedProcess:
 
 
 class Launcher:
-    """Starts programs for one resource host, with the help of its process helpers.
+    """Starts programs for one resource host, through its process helpers.
 
-    Create this object in the main thread, because the kernel kills the helpers and all sandboxes when this thread ends.
+    Create it in the main thread: the kernel kills the helpers and all sandboxes when the creating thread exits.
     """
 
     def __init__(self, lease: Path | None = None, spare_kept_s: float = SPARE_KEPT_S) -> None:
         """Start the process helper.
 
-        `lease` is the lease page of the node. If programs still run after the limit on this page, the
-        helper kills them all. A spare sandbox ends if it was not needed for `spare_kept_s`.
+        `lease` is the path of the node's lease page; the helper kills all programs that outlive its deadline. Unused
+        spare sandboxes are discarded after `spare_kept_s`.
         """
         self._sandboxes: set[Sandbox] = set()
         self._kind = WeakSandbox if has_weak_isolation(quorate_environment()) else Sandbox
         self._opening = asyncio.Semaphore(OPENINGS)
         self._spare_kept_s = spare_kept_s
         self._spares: dict[str, asyncio.Task[Sandbox]] = {}
-        """The sandboxes that were made early, by the resource that may need one soon. All of them are alike."""
+        """Interchangeable pre-created sandboxes, by the resource that may need one soon."""
         self._outputs: dict[str, set[ProgramOutput]] = {"": set()}
-        """The outputs that go to log files, by the folder of the file. Outputs for the cluster log have folder ""."""
+        """Program outputs, by the directory of their log file. The key "" means the cluster log."""
         self._log_helpers: dict[str, Helper] = {}
         self._helper = Helper(lease, self._hand_over)
 
     def _hand_over(self) -> None:
-        """Tell a new helper what the former one knew."""
+        """Register all sandboxes and outputs with a restarted helper."""
         for sandbox in self._sandboxes:
             sandbox.adopt()
         for output in self._outputs[""]:
             output.send_to(self._helper)
 
     def close(self) -> None:
-        """End all programs and the helpers."""
+        """Kill all programs and helpers."""
         for spare in self._spares.values():
             if spare.done():
                 _kill_spare(spare)
@@ -207,7 +197,7 @@ class Launcher:
         self._log_helpers.clear()
 
     def prepare(self, resource: str) -> None:
-        """Make a spare sandbox, because a program of this resource may start soon. Its start then takes less time."""
+        """Pre-create a spare sandbox, to speed up an expected start of this resource."""
         if resource in self._spares or len(self._spares) >= SPARES_MOST:
             return
         spare = self._spares[resource] = start_task(self._open(), f"spare sandbox for {resource}", raises=Exception)
@@ -230,7 +220,7 @@ class Launcher:
         sandbox.ended.add_done_callback(lambda _: self._sandboxes.discard(sandbox))
 
     async def _spare_or_new(self) -> Sandbox:
-        """Return a spare sandbox, or make a new one. Raises LaunchFailed."""
+        """Return a spare sandbox, or create one. Raises LaunchFailed."""
         while self._spares:
             ready = (resource for resource, spare in self._spares.items() if spare.done())
             spare = self._spares.pop(next(ready, next(iter(self._spares))))
@@ -241,14 +231,14 @@ class Launcher:
         return await self._open()
 
     async def open_sandbox(self, register: Registration) -> Sandbox:
-        """Make a sandbox in which no program runs. Raises LaunchFailed, and the errors that `register` raises."""
+        """Create an empty sandbox. Raises LaunchFailed, and the errors of `register`."""
         sandbox = await self._spare_or_new()
         return await _registered(sandbox, register(sandbox.pid, sandbox.start_time_ticks))
 
     async def open_machine_sandbox(self, parent: Path, register: Callable[[Path], Awaitable[None]]) -> Sandbox:
-        """Make a sandbox whose programs see the machine, in a new control group below `parent`.
+        """Create a sandbox in the machine's PID namespace, in a new cgroup below `parent`.
 
-        `register` gets this control group. Raises LaunchFailed, and the errors that `register` raises.
+        `register` is called with this cgroup. Raises LaunchFailed, and the errors of `register`.
         """
         async with self._opening:
             sandbox = await open_machine_sandbox(self._helper, parent)
@@ -258,10 +248,10 @@ class Launcher:
     async def launch(
         self, launch: Launch, register: Registration, on_line: Callable[[str], None] = lambda _: None
     ) -> ContainedProcess:
-        """Start a program, and return when it has begun to run.
+        """Start a program, and return once it is running.
 
-        `on_line` gets each line of the program's output, unless the output goes to a file. Raises LaunchFailed, and the
-        errors that `register` raises. After an error, no process of the program is left.
+        `on_line` gets each output line, unless the output goes to a file. Raises LaunchFailed, and the errors of
+        `register`. After an error, no process is left.
         """
         request = _request(launch)
         sandbox = await self.open_sandbox(register)
@@ -283,10 +273,10 @@ class Launcher:
     async def call(
         self, sandbox: Sandbox, launch: Launch, limit_s: float, on_line: Callable[[str], None]
     ) -> tuple[Exit | None, str]:
-        """Run a program in a sandbox until it ends, and return its end and its output.
+        """Run a program to completion in a sandbox, and return its exit status and output.
 
-        Processes that the program leaves behind go on, and `on_line` gets the lines that they print. If the program
-        does not end within `limit_s`, it is killed with its process group, and its end is None. Raises LaunchFailed.
+        Background processes keep running, and their output goes to `on_line`. After `limit_s`, the program's process
+        group is killed and the status is None. Raises LaunchFailed.
         """
         data = bytearray()
         pipe, pipe_end = os.pipe()
@@ -338,7 +328,7 @@ class Launcher:
 
 
 async def _registered(sandbox: Sandbox, registration: Awaitable[None]) -> Sandbox:
-    """Return the sandbox when it is ready for programs. End it if its registration fails."""
+    """Await the registration of a sandbox, and kill the sandbox if it fails."""
     try:
         await registration
     except BaseException:

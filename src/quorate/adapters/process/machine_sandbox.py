@@ -1,10 +1,10 @@
-"""A machine sandbox: the processes of one resource in a control group, where they see the machine (decision 0206).
+"""A machine sandbox: one resource's processes in a cgroup, without a PID namespace (decision 0206).
 
-They have the process ids of the machine. So pid files are true, and agents and checks find other processes.
+They share the machine's PIDs, so PID files are valid, and agents and checks can see other processes.
 
-The kernel does not end a control group by itself. Each of these ends it alone: the resource host, its process helper,
-the sentinel, the guard (`guard_process`) if the host dies, and systemd if the sentinel dies.
-`resource_host.facilities.sandbox_place` checks that systemd does so.
+The kernel does not kill a cgroup by itself. Any one of these does: the resource host, its process helper, the sentinel,
+the guard (`guard_process`) if the host dies, and systemd if the sentinel dies. `resource_host.facilities.sandbox_place`
+verifies the last.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -36,22 +36,22 @@ from quorate.files.control_groups import (
 )
 
 FIRST_CHECK_S: Final = 0.001
-"""Seconds until the first check if killed processes have ended. The pauses double, up to `LAST_CHECK_S`."""
+"""Initial interval for polling whether killed processes have exited. It doubles up to `LAST_CHECK_S`."""
 LAST_CHECK_S: Final = 0.1
 
 
 class MachineSandbox(Sandbox):
-    """A running machine sandbox. `open_machine_sandbox` makes it. `pid` is the id of its guard."""
+    """A running machine sandbox, created by `open_machine_sandbox`. `pid` is its guard's PID."""
 
     def __init__(self, helper: Helper, pid: int, guard_input: int, folder: Path) -> None:
         self._events = os.open(folder / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)
         status, status_end = os.pipe()  # the parent of each program writes its exit status here
         super().__init__(helper, pid, status_end, status)
         self.folder = folder
-        """The control group of the processes."""
+        """The sandbox's cgroup directory."""
         self._guard_input = guard_input
         self._pause_s = FIRST_CHECK_S
-        # The event loop cannot wait for the kind of event with which the kernel says that this file has changed.
+        # cgroup.events signals changes with EPOLLPRI, which asyncio cannot wait for.
         self._changes = select.epoll()
         self._changes.register(self._events, select.EPOLLPRI)
         asyncio.get_running_loop().add_reader(self._changes.fileno(), self._changed)
@@ -67,7 +67,7 @@ class MachineSandbox(Sandbox):
         self._helper.send(AdoptSandbox(self.pid, str(self.folder)), (os.dup(self._handle),))
 
     async def start(self, program: StartProgram, output: int) -> tuple[int, asyncio.Future[int | None]]:
-        if program.groups:  # the program would leave the control group of the sandbox
+        if program.groups:  # the program would leave the sandbox's cgroup
             raise LaunchFailed("a program that sees the processes of the machine cannot have limits")
         return await super().start(replace(program, groups=[str(self.folder / "cgroup.procs")]), output)
 
@@ -80,7 +80,7 @@ class MachineSandbox(Sandbox):
             os.close(handle)
 
     def _handles(self) -> dict[int, int]:
-        """Return a pid handle for each process of the sandbox, and for no other process that has got its id."""
+        """Return a pidfd for each process of the sandbox. Safe against PID reuse."""
         handles: dict[int, int] = {}
         for pid in set(processes_in(self.folder)):
             with contextlib.suppress(OSError):
@@ -97,7 +97,7 @@ class MachineSandbox(Sandbox):
     def _changed(self) -> None:
         try:
             os.pread(self._events, 100, 0)
-        except OSError:  # the sentinel has removed the control group
+        except OSError:  # the sentinel has removed the cgroup
             asyncio.get_running_loop().remove_reader(self._changes.fileno())
             self.kill()
         self._report_if_empty()
@@ -107,7 +107,7 @@ class MachineSandbox(Sandbox):
         self._report_if_empty()
 
     def _end(self) -> None:
-        """End all processes, because the guard has ended."""
+        """Kill all processes, because the guard has exited."""
         loop = asyncio.get_running_loop()
         if not self.running:
             return
@@ -130,7 +130,7 @@ class MachineSandbox(Sandbox):
 
 
 async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
-    """Make a control group below `parent`, and its guard. Raises LaunchFailed."""
+    """Create a cgroup below `parent`, and its guard process. Raises LaunchFailed."""
     folder = parent / f"{SANDBOX_PREFIX}{uuid.uuid4().hex[:12]}"
 
     def make(helper: Helper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:

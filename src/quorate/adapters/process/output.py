@@ -1,12 +1,10 @@
-"""Write the output of a program to a file of limited size, or to a pipe for the cluster log.
+"""Write a program's output to a rotated log file, or to a pipe for the cluster log.
 
-If the file reaches half its limit, it is renamed to `<name>.1`, which replaces an older file, and a new file is begun.
-If ordinary users can write to the folder, files are opened and renamed as the user of the program. So a link in the
-folder can lead only to files that this user may write anyway.
+At half its size limit, the file is rotated to `<name>.1`. If unprivileged users can write to the directory, files are
+opened and renamed as the program's user, so a symlink can lead only to files that this user may write anyway.
 
-The pipe takes a limited number of lines and bytes in each period, and writing to it never blocks. All further output is
-dropped, and its bytes are counted. So a program that prints without end fills no log, and a busy host cannot block a
-program.
+The pipe is non-blocking, and rate-limited in lines and bytes. Excess output is dropped and counted. So a noisy program
+cannot flood the log, and a busy host cannot block a program.
 """
 
 from __future__ import annotations
@@ -24,8 +22,7 @@ from quorate.model.secret_mask import MaskedStream, SecretMask
 
 PERIOD_S: Final = 10.0
 MAX_LINES: Final = 1000
-"""The largest number of lines that go through the pipe in one period. This number is enough for a program that prints
-much when it starts."""
+"""Maximum number of lines through the pipe per period. It allows for a burst at startup."""
 MAX_BYTES: Final = 200_000
 LINE_LIMIT_BYTES: Final = 2000
 
@@ -45,9 +42,9 @@ class Output:
         now: Callable[[], float] = time.monotonic,
         secrets: Sequence[str] = (),
     ) -> None:
-        """Open the file, if there is one.
+        """Open the log file, if any.
 
-        `account` is the user of the program, or None for the user of this process. `secrets` are hidden.
+        `account` is the program's user, or None for this process's user. `secrets` are masked.
         """
         self._stream = MaskedStream(SecretMask(secrets))
         self._path = log_path
@@ -56,10 +53,7 @@ class Output:
         self._half_bytes = max(limit_bytes // 2, 1)
         self._pipe = pipe
         self._account = account if account is not None and account.user != 0 and os.geteuid() == 0 else None
-        """The user as whom files are opened.
-
-        None means root, who follows links only in folders that no other user can change.
-        """
+        """The user to open files as. None means root, which follows symlinks only in root-controlled directories."""
         self._now = now
         self._file = -1
         self._size_bytes = 0
@@ -75,7 +69,7 @@ class Output:
         """Write output of the program to the file or the pipe, without waiting for the resource host."""
         masked = self._stream.feed(data)
         if self._needs_lines:
-            # The mask holds back the beginning of a secret. Operators must not see that by where a line is divided.
+            # The mask buffers a possible prefix of a secret. Line breaks must not reveal that to operators.
             *lines, self._line = (line[:LINE_LIMIT_BYTES] for line in (self._line + masked).split(b"\n"))
             masked = b"".join(line + b"\n" for line in lines)
         self._write(masked)
@@ -143,7 +137,7 @@ class Output:
 
     @contextlib.contextmanager
     def _open_location(self) -> Iterator[FileLocation]:
-        """Find the output file. During the `with` block this process acts as a user who may write to its folder."""
+        """Locate the log file, acting as a user who may write to its directory for the `with` block."""
         if self._account is None or self._is_guarded():
             with locate_file(self._path) as location:
                 yield location
@@ -162,7 +156,7 @@ class Output:
             raise UnsafePath(f"{why}; make that user the owner of the file and its folder") from problem
 
     def _is_guarded(self) -> bool:
-        """Return True if only root can change to which file the path leads."""
+        """Return True if only root can change what the path resolves to."""
         try:
             with locate_file(self._path) as location:
                 return location.guarded

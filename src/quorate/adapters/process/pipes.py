@@ -11,28 +11,28 @@ from quorate.adapters.process.output import LINE_LIMIT_BYTES
 
 _CHUNK_BYTES: Final = 65536
 _DRAIN_CHUNKS: Final = 16
-"""How many chunks are still read from a pipe before it is closed. A process may write to it without end."""
+"""Maximum number of chunks drained before a pipe is closed, because a writer may never stop."""
 
 
 class PipeReader:
-    """Passes the data of a pipe to a function, in the event loop. Closes the pipe at its end."""
+    """Feeds the data of a pipe to a callback in the event loop, and closes the pipe on EOF."""
 
     def __init__(self, descriptor: int, on_data: Callable[[bytes], None]) -> None:
         self._loop = asyncio.get_running_loop()
         self._descriptor = descriptor
         self._on_data = on_data
         self.ended: asyncio.Future[None] = self._loop.create_future()
-        """Done when the pipe was read to its end, or was closed."""
+        """Done on EOF or after closing."""
         os.set_blocking(descriptor, False)
         self._loop.add_reader(descriptor, self._read)
 
     def close(self) -> None:
-        """Pass on the data that are waiting in the pipe, and close the pipe."""
+        """Drain and close the pipe."""
         self.drain()
         self._finish()
 
     def detach(self) -> int:
-        """Pass on the data that are waiting in the pipe. Return the pipe for another reader, or -1 at its end."""
+        """Drain the pipe and stop reading. Return its descriptor for another reader, or -1 on EOF."""
         self.drain()
         if self.ended.done():
             return -1
@@ -41,7 +41,7 @@ class PipeReader:
         return self._descriptor
 
     def drain(self) -> None:
-        """Pass on the data that are waiting in the pipe."""
+        """Pass the buffered data of the pipe to the callback."""
         for _ in range(_DRAIN_CHUNKS):
             if self.ended.done() or not self._read():
                 return
@@ -65,14 +65,14 @@ class PipeReader:
 
 
 class Lines:
-    """Turns data into lines, and passes each line to a function. A line that is too long is divided."""
+    """Splits a byte stream into lines for a callback. Overlong lines are cut."""
 
     def __init__(self, on_line: Callable[[str], None]) -> None:
         self._on_line = on_line
         self._rest = b""
 
     def feed(self, data: bytes) -> None:
-        """Add data, and pass on the lines that are now complete."""
+        """Add data, and emit the lines that are now complete."""
         *lines, self._rest = (self._rest + data).split(b"\n")
         if len(self._rest) > LINE_LIMIT_BYTES:
             lines.append(self._rest)
@@ -82,12 +82,12 @@ class Lines:
                 self._on_line(line[:LINE_LIMIT_BYTES].decode(errors="replace"))
 
     def finish(self) -> None:
-        """Pass on the last line, which may have no line end."""
+        """Emit the last line, which may lack a newline."""
         self.feed(b"\n")
 
 
 async def read_until(descriptor: int, ending: bytes) -> bytes:
-    """Read a pipe until the data end with `ending`, or until the pipe ends. The pipe stays open."""
+    """Read a pipe until the data end with `ending`, or until EOF. The pipe stays open."""
     loop = asyncio.get_running_loop()
     data, readable = b"", asyncio.Event()
     os.set_blocking(descriptor, False)

@@ -1,8 +1,8 @@
-"""Read facts about one process from /proc.
+"""Read information about processes from /proc.
 
-The second field of /proc/<pid>/stat is the name of the program. It may contain any bytes, also blanks and brackets. The
-kernel cuts a long name after 15 bytes, even in the middle of a character. This module imports only the standard
-library, and little of it, because the sentinel and the process helper load it.
+The second field of /proc/<pid>/stat (comm) may contain any bytes, including spaces and parentheses. The kernel
+truncates it to 15 bytes, even inside a character. Imports are minimal, because the sentinel and the process helper load
+this module.
 """
 
 from __future__ import annotations
@@ -22,11 +22,7 @@ def stat_fields(pid: int) -> list[str]:
 
 
 def state_of(pid: int) -> str:
-    """Return the state of a process as one letter, or an empty text if there is no such process.
-
-    T means that a signal has stopped the process. Z means that the process has ended, but that its parent has not read
-    its exit status yet.
-    """
+    """Return the state letter of a process (T for stopped, Z for zombie), or "" if it does not exist."""
     try:
         return stat_fields(pid)[0]
     except OSError:
@@ -34,10 +30,10 @@ def state_of(pid: int) -> str:
 
 
 def children_of(parents: set[int]) -> list[int]:
-    """Return the processes whose parents are among `parents`, and which are not among them themselves.
+    """Return the children of `parents` that are not in `parents` themselves.
 
-    The parents should be frozen. The kernel lists children for each thread, and the parent for each process. This
-    function reads whichever is fewer, so the processes of other users cannot make it slow.
+    The parents should be frozen. This reads either each thread's children or each process's parent, whichever takes
+    fewer reads, so other users' processes cannot slow it down.
     """
     threads: list[str] = []
     for pid in parents:
@@ -64,7 +60,7 @@ def _search_children(parents: set[int]) -> list[int]:
                 parent = os.read(file, 1024).rpartition(b")")[2].split(maxsplit=2)[1]
             finally:
                 os.close(file)
-        except (FileNotFoundError, ProcessLookupError, IndexError):  # the process has ended
+        except (FileNotFoundError, ProcessLookupError, IndexError):  # the process has exited
             continue
         if int(parent) in parents:
             found.append(int(name))
@@ -72,15 +68,12 @@ def _search_children(parents: set[int]) -> list[int]:
 
 
 def start_time_ticks(pid: int) -> int:
-    """Return the start time of a process, in clock ticks since the boot of the machine.
-
-    Raises OSError. The start time distinguishes the process from a later one with the same pid.
-    """
+    """Return a process's start time in clock ticks since boot, which detects PID reuse. Raises OSError."""
     return int(stat_fields(pid)[19])
 
 
 def received_packets() -> int:
-    """Return how many packets all network interfaces but loopback have received; 0 if the kernel does not say."""
+    """Return the number of packets received on all interfaces except loopback, or 0 if unavailable."""
     try:
         lines = [line.rpartition(":") for line in Path("/proc/self/net/dev").read_text().splitlines()[2:]]
     except OSError:

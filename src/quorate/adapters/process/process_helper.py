@@ -1,4 +1,4 @@
-"""Start a process helper for a resource host, send requests to it, and start a new one if it has ended."""
+"""Start a resource host's process helper, send it requests, and restart it if it exits."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from quorate.adapters.process.requests import Request, encode
 from quorate.runtime.process_setup import quorate_environment
 
 RESTART_PAUSE_S: Final = 1.0
-"""Seconds until a helper is started again that ended within this time after its start."""
+"""Restart delay in seconds for a helper that exits within this time after its start."""
 END_LIMIT_S: Final = 0.5
-"""The longest time to wait for the end of a process that was killed, in seconds."""
+"""Seconds to wait for a killed process to exit."""
 _SOURCE_ROOT: Final = str(Path(__file__).resolve().parents[3])
 _HELPER_CODE: Final = (
     "import sys; sys.path.insert(0, sys.argv[1]); from quorate.adapters.process.helper import main; main()"
@@ -28,9 +28,9 @@ _HELPER_CODE: Final = (
 
 
 def ends_soon(handle: int) -> bool:
-    """Wait for the end of a process that was killed, without the event loop. Return False if it has not ended.
+    """Block briefly until a killed process has exited. Return False on timeout.
 
-    A process that hangs in the kernel, because a disk does not answer, must not stop the resource host.
+    A process in uninterruptible disk sleep must not stall the resource host.
     """
     poll = select.poll()  # `select` would refuse descriptors above 1023
     poll.register(handle, select.POLLIN)
@@ -38,17 +38,13 @@ def ends_soon(handle: int) -> bool:
 
 
 class Helper:
-    """A helper that is always there: if it ends, a new one is started.
+    """A supervised helper process, which is restarted whenever it exits.
 
-    Use this class in the main thread, because the kernel kills the helper when the thread that forked it ends.
+    Use it in the main thread: the kernel kills the helper when the thread that spawned it exits.
     """
 
     def __init__(self, lease: Path | None, hand_over: Callable[[], None]) -> None:
-        """Start the helper.
-
-        `hand_over` is called after each new start. It sends the requests that the new helper needs to know everything
-        that the former one knew.
-        """
+        """Start the helper. `hand_over` is called after each restart, to resend the previous helper's state."""
         self._loop = asyncio.get_running_loop()
         self._lease = str(lease) if lease is not None else "-"
         self._hand_over = hand_over
@@ -69,7 +65,7 @@ class Helper:
         self._loop.add_reader(self._handle, self._ended)
 
     def send(self, request: Request, files: tuple[int, ...]) -> None:
-        """Send a request. The files are closed in this process as soon as the helper has them."""
+        """Send a request with file descriptors, which are closed in this process once they are sent."""
         self._waiting.append((encode(request), files))
         if len(self._waiting) == 1 and self._restart_timer is None:
             self._send_waiting()
@@ -83,7 +79,7 @@ class Helper:
                 self._loop.add_writer(self._control.fileno(), self._send_waiting)
                 return
             except OSError:
-                return  # the helper has ended: the next one gets the request
+                return  # the helper has exited: the next one gets the request
             self._waiting.popleft()
             for descriptor in files:
                 os.close(descriptor)
@@ -97,7 +93,7 @@ class Helper:
     def _restart(self) -> None:
         try:
             self._start()
-        except OSError:  # this machine has no memory or no free process id at the moment
+        except OSError:  # out of memory or PIDs for now
             self._restart_timer = self._loop.call_later(RESTART_PAUSE_S, self._restart)
             return
         self._restart_timer = None
@@ -118,7 +114,7 @@ class Helper:
         os.close(self._handle)
 
     def close(self) -> None:
-        """End the helper."""
+        """Kill the helper."""
         if self._restart_timer is not None:
             self._restart_timer.cancel()
         else:

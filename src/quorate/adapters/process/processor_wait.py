@@ -1,9 +1,8 @@
-"""Measure how long a process has been ready to run without getting a processor.
+"""Measure a process's run-queue delay: how long it was runnable without getting a CPU.
 
-The kernel adds a wait to /proc/<thread>/schedstat only when the wait is over. A thread is waiting if it is ready to run
-(state R) and its figures do not change between two looks at them. The present wait of such a thread counts from the
-first of these looks. A thread that sleeps, is stopped, or waits for a disk is not ready to run. If the kernel keeps no
-such figures, the measured time is 0.
+/proc/<thread>/schedstat counts a wait only after it is over. So a runnable thread (state R) whose counters are the same
+in two samples counts as waiting since the first of them. Sleeping, stopped and I/O-blocked threads are not runnable.
+Without schedstats in the kernel, the result is 0.
 
 Standard library only: the sentinel loads this module.
 """
@@ -19,25 +18,24 @@ from quorate.adapters.process.proc import state_of
 
 @dataclass(frozen=True, slots=True)
 class _ThreadTimes:
-    """The figures of the kernel about one thread, and the time since which they have not changed."""
+    """One thread's schedstat counters, and the time since which they are unchanged."""
 
     counters: tuple[int, ...]
-    """The nanoseconds on a processor, the nanoseconds of waits that are over, and how often the thread got a
-    processor."""
+    """CPU time in ns, completed run-queue wait in ns, and number of timeslices."""
     ready: bool
-    """True if the thread is ready to run."""
+    """True if the thread is runnable."""
     since: float
 
     def waited_s(self, now: float) -> float:
-        """Return how many seconds the thread has waited for a processor, in finished waits and in the present wait."""
+        """Return the seconds that the thread has waited for a CPU, including the current wait."""
         on_processor, waited, *_ = self.counters
         return waited / 1e9 + (now - self.since if self.ready and on_processor > 0 else 0.0)
 
 
 class ProcessorWait:
-    """Measures how long one process has waited for a processor.
+    """Measures how long one process has waited for a CPU.
 
-    Call `total_s` again and again, because a wait counts only from the first call that sees it.
+    Call `total_s` regularly, because an ongoing wait counts only from the first call that sees it.
     """
 
     def __init__(self, pid: int) -> None:
@@ -45,13 +43,13 @@ class ProcessorWait:
         self._threads: dict[int, _ThreadTimes] = {}
         self._read_at = 0.0
         self._ended_s = 0.0
-        """The waiting time of all threads that have ended, in seconds, as last measured before their end."""
+        """Total wait of all exited threads in seconds, as last sampled."""
 
     def total_s(self, now: float) -> float:
-        """Return the seconds that the threads of the process have waited until `now`.
+        """Return the total seconds that the process's threads have waited until `now`.
 
-        The waits of threads that have ended count, too. Otherwise the total would fall when a thread ends, and would
-        hide the waits of other threads. Only threads that ended before the first call are missing.
+        Exited threads count too, so that the total never falls and hides other waits. Only threads that exited before
+        the first call are missing.
         """
         try:
             threads = [int(name) for name in os.listdir(f"/proc/{self._pid}/task")]  # noqa: PTH208 - names alone
@@ -68,7 +66,7 @@ class ProcessorWait:
         try:
             counters = tuple(map(int, Path(f"/proc/{thread}/schedstat").read_text().split()))
         except (OSError, ValueError):
-            return None  # the thread has ended, or this kernel keeps no such figures
+            return None  # the thread has exited, or the kernel has no schedstats
         former, ready = self._threads.get(thread), state_of(thread) == "R"
         unchanged = former is not None and (former.counters, former.ready) == (counters, ready)
         return former if unchanged else _ThreadTimes(counters, ready, now)

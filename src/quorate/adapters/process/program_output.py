@@ -1,7 +1,7 @@
-"""The output of a program on its way to a log file or to the cluster log.
+"""Route a program's output through a helper to a log file or the cluster log.
 
-A helper reads the output. The resource host keeps the reading end of the pipe open, too. So a program that writes while
-there is no helper waits for the next one, instead of getting SIGPIPE.
+The resource host also keeps the read end of the pipe open, so that a program does not get SIGPIPE while the helper
+restarts.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quorate.adapters.process.requests import ReadOutput, secrets_file
 
 
 class ProgramOutput:
-    """Passes the output of one program to a helper, and gets the lines for the cluster log from there."""
+    """Hands one program's output to a helper, and receives the lines for the cluster log from it."""
 
     def __init__(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
@@ -43,7 +43,7 @@ class ProgramOutput:
         self._log.ended.add_done_callback(lambda _: self._check_end())
 
     def _check_end(self) -> None:
-        """Check if the output has ended. Otherwise the helper has ended, and the next one goes on reading."""
+        """Close on EOF of the output. Without EOF, the helper has exited, and the next one continues reading."""
         if self.ended.done():
             return
         poll = select.poll()
@@ -52,7 +52,7 @@ class ProgramOutput:
             self.close()
 
     def close(self) -> None:
-        """Pass on the lines that have arrived, and close the pipes."""
+        """Flush the pending lines, and close the pipes."""
         if not self.ended.done():
             self.ended.set_result(None)
             if self._log is not None:

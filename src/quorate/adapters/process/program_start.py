@@ -1,10 +1,10 @@
-"""Start a program in a sandbox, and send signals to the processes in a sandbox.
+"""Start programs in a sandbox, and signal its processes.
 
-These functions fork from the process helper. The child is in the sandbox, but its parent is outside. Therefore the
-child forks the program and ends, and the program becomes a child of the first process of the sandbox.
+These functions fork from the process helper, so the child's parent is outside the sandbox. A double fork therefore
+reparents the program to the sandbox's init process.
 
-The kernel ends a process-id namespace only after the parents of all its processes have read their exit statuses. If a
-program had a parent outside of the sandbox, and this parent was stopped, nobody could prove that the program has ended.
+The kernel tears down a PID namespace only after all its processes are reaped. With a stopped parent outside the
+sandbox, nobody could prove that the program has exited.
 """
 
 from __future__ import annotations
@@ -29,31 +29,31 @@ from quorate.files.command_code import FIRST_LINE_BYTES
 from quorate.files.path_rights import RUN_REMEDY, command_problem
 
 _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
-"""The signals that the process helper or Python ignores. A program would go on ignoring them."""
+"""Signals that the helper or Python ignores. A program would inherit that disposition."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entrance:
-    """The way into the sandboxes of one resource host."""
+    """Enters the namespaces of one resource host's sandboxes."""
 
     kinds: int
-    """The kinds of namespaces that each sandbox has, as flags."""
+    """The CLONE_NEW* flags of each sandbox."""
     own: int
-    """The process-id namespace of this process, as a descriptor."""
+    """A descriptor of this process's own PID namespace."""
 
     def act_inside(
         self, first_process: int, act: Callable[[], object], report: Callable[[OSError], object] = lambda _: None
     ) -> None:
-        """Fork a process in the sandbox whose first process has this pid handle. The process calls `act` and ends.
+        """Fork a process that runs `act` in the sandbox with the pidfd `first_process`, and then exits.
 
-        Raises OSError. The forked process passes its errors to `report`.
+        Raises OSError. The child passes its errors to `report`.
         """
         if self.kinds & kernel.CLONE_NEWUSER:
-            # No process can leave a user namespace again. Therefore one more process enters it.
+            # A user namespace cannot be left again, so an intermediate child enters it.
             if os.fork() == 0:
                 _finish(lambda: self._act_in_child(first_process, act, report), report)
             return
-        kernel.enter_namespace(first_process, kernel.CLONE_NEWPID)  # only later children are there
+        kernel.enter_namespace(first_process, kernel.CLONE_NEWPID)  # affects only future children
         try:
             if os.fork() == 0:
                 _finish(lambda: self._enter_mounts(first_process, act), report)
@@ -74,8 +74,8 @@ class Entrance:
 
 
 def _finish(act: Callable[[], object], report: Callable[[OSError], object]) -> NoReturn:
-    """Call `act` in a process that was just forked, and end the process."""
-    gc.disable()  # it would copy memory that this process shares with the helper
+    """Call `act` in a forked child, and exit."""
+    gc.disable()  # avoid copy-on-write of memory shared with the helper
     try:
         act()
     except OSError as problem:
@@ -87,10 +87,10 @@ def _finish(act: Callable[[], object], report: Callable[[OSError], object]) -> N
 def start_program(
     request: StartProgram, entrance: Entrance, first_process: int, wake: int, report: int, output: int
 ) -> None:
-    """Start a program in the sandbox whose first process has the pid handle `first_process`. Raises OSError.
+    """Start a program in the sandbox with the pidfd `first_process`. Raises OSError.
 
-    `report` gets the pid of the program in the sandbox as a line. If a step of the start fails, a second line names the
-    step and the reason. The pipe ends when the program is executed.
+    `report` gets a line with the program's PID inside the sandbox. If a step fails, a second line names the step and
+    the reason. The pipe is closed on exec.
     """
 
     def fork_program() -> None:
@@ -105,10 +105,10 @@ def start_program(
 def start_program_on_machine(
     request: StartProgram, entrance: Entrance, guard: int, status: int, report: int, output: int
 ) -> None:
-    """Start a program in the machine sandbox whose guard has the pid handle `guard`. Raises OSError.
+    """Start a program in the machine sandbox with the pidfd `guard`. Raises OSError.
 
-    The parent of the program stays outside of the sandbox, and writes the pid and the exit status to `status`.
-    `report` is used as by `start_program`.
+    The program's parent stays outside the sandbox, and writes the PID and exit status to `status`. `report` works as in
+    `start_program`.
     """
 
     def fork_and_wait() -> None:
@@ -119,7 +119,7 @@ def start_program_on_machine(
         if pid == 0:
             _become(request, None, report, output)
         _close_all_but(status)
-        with contextlib.suppress(OSError):  # the sandbox has ended, so nobody reads the status
+        with contextlib.suppress(OSError):  # the sandbox is gone, so nobody reads the status
             os.write(status, f"{pid} {os.waitpid(pid, 0)[1]}\n".encode())
 
     if os.fork() == 0:
@@ -166,7 +166,7 @@ def _close_all_but(*kept: int) -> None:
 
 
 def send_signals(request: SendSignals, entrance: Entrance, first_process: int) -> None:
-    """Send signals to processes in the sandbox whose first process has this pid handle. Raises OSError."""
+    """Signal processes in the sandbox with the pidfd `first_process`. Raises OSError."""
 
     def kill() -> None:
         for number in request.signals:
@@ -176,7 +176,7 @@ def send_signals(request: SendSignals, entrance: Entrance, first_process: int) -
 
 
 def _become(request: StartProgram, wake: int | None, report: int, output: int, dies_with: int = 0) -> NoReturn:
-    """Turn this process into the program that was requested. If a step fails, report the step and the reason."""
+    """Set up this process and exec the program. If a step fails, report the step and the reason."""
     step = ""
 
     def do_step(name: str, act: Callable[[], object]) -> None:
@@ -193,9 +193,9 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int, d
         os.dup2(nothing, 0)
         os.dup2(output, 1)
         os.dup2(output, 2)
-        _close_all_but(report, *([] if wake is None else [wake]))  # these two are closed when the program is executed
+        _close_all_but(report, *([] if wake is None else [wake]))  # these two are close-on-exec
         environment = dict(request.environment)
-        # The out-of-memory killer of the kernel must not kill the sentinel and its children, but it may kill programs.
+        # The sentinel and its children are exempt from the OOM killer. Programs must not inherit that.
         with contextlib.suppress(OSError):
             Path("/proc/self/oom_score_adj").write_text(str(request.oom_score_adj))
         for group in request.groups:
@@ -229,10 +229,10 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int, d
 
 
 def _wake_first_process(wake: int | None) -> None:
-    """Tell the first process to wait for this process, as soon as this process is its child."""
+    """Wait until this process is reparented to init, then tell init to reap it."""
     if wake is None:
-        return  # a machine sandbox has no first process
-    while os.getppid() != 1:  # the parent has nothing more to do, and normally ended long ago
+        return  # a machine sandbox has no init process
+    while os.getppid() != 1:  # the parent exits right away, and normally already has
         os.sched_yield()
     os.write(wake, b"+")
 
@@ -242,7 +242,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
     program = name if "/" in name else shutil.which(name, path=environment.get("PATH"))
     if program is None:
         raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
-    # Every program of every resource type passes here, with its real user and working folder.
+    # Every program of every resource type passes this check, with its final user and working directory.
     command, search_path = (program, *arguments[1:]), environment.get("PATH", "")
     if os.geteuid() == 0 and (reason := command_problem(command, str(Path.cwd()), search_path)):
         raise OSError(f"it must not run as root, because {reason}; {RUN_REMEDY}")
@@ -255,7 +255,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
 
 
 def _interpreter_problem(script: str, problem: OSError) -> str:
-    """Return what is wrong with the interpreter of a script, or an empty text. The kernel names only the script."""
+    """Diagnose a script's interpreter, or return "". The exec error names only the script."""
     with contextlib.suppress(OSError), Path(script).open("rb") as file:
         line = file.readline(FIRST_LINE_BYTES)
         if problem.errno == errno.ENOEXEC and not line.startswith(b"\x7fELF"):

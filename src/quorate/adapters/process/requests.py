@@ -1,8 +1,8 @@
-"""The requests of a resource host to its process helper.
+"""Requests from a resource host to its process helper.
 
-A request is one packet: an object as JSON, and open files that the helper gets with it. The helper never answers a
-request. All results come through the pipes that belong to a request. So a request can be given up at any time, and it
-can be repeated if its pipe ends without a result, because then the helper had ended.
+A request is one packet of JSON with attached file descriptors. The helper never replies: all results come through the
+request's pipes. So a request can be abandoned at any time. It can be retried if its pipe closes without a result, which
+means that the helper has exited.
 """
 
 from __future__ import annotations
@@ -13,10 +13,9 @@ from dataclasses import dataclass
 from typing import Final
 
 SIZE_LIMIT_BYTES: Final = 150_000
-"""The largest size of a request in bytes. One request is one packet, and the default send buffer of a Unix socket is
-about 200 KB."""
+"""Maximum request size. It must fit in one packet, and a Unix socket's default send buffer is about 200 KB."""
 FILES_LIMIT: Final = 3
-"""The largest number of open files that belong to a request."""
+"""Maximum number of file descriptors per request."""
 
 GROUP_VARIABLE: Final = "QUORATE_HELPER_GROUP"
 """The environment variable with the `cgroup.procs` file that a helper joins, if the host itself has limits."""
@@ -24,27 +23,27 @@ GROUP_VARIABLE: Final = "QUORATE_HELPER_GROUP"
 
 @dataclass(frozen=True, slots=True)
 class OpenSandbox:
-    """Make the first process of a new sandbox. Files: its standard input and its standard output."""
+    """Create the init process of a new sandbox. Descriptors: its stdin and stdout."""
 
     control_group: str = ""
-    """The folder of the control group of a machine sandbox. The new process is then its guard."""
+    """The cgroup directory of a machine sandbox. The new process is then its guard."""
 
 
 @dataclass(frozen=True, slots=True)
 class AdoptSandbox:
-    """Watch a sandbox from now on, and accept requests for it. File: the pid handle of its first process."""
+    """Start watching a sandbox and accepting requests for it. Descriptor: the pidfd of its init process."""
 
     sandbox: int
     control_group: str = ""
-    """The folder of the control group of a machine sandbox."""
+    """The cgroup directory of a machine sandbox."""
 
 
 @dataclass(frozen=True, slots=True)
 class StartProgram:
     """Start a program in a sandbox.
 
-    Files: the standard input of the first process, the pipe for the report about the start, and the output of the
-    program. In a machine sandbox, the first file is the pipe for the exit status of the program.
+    Descriptors: init's stdin, the pipe for the start report, and the program's output. In a machine sandbox, the first
+    one is the pipe for the exit status.
     """
 
     sandbox: int
@@ -57,7 +56,7 @@ class StartProgram:
     allow_new_privileges: bool
     groups: list[str]
     socket: str
-    """The socket that the user of the program gets, or an empty text."""
+    """Path of the socket to chown to the program's user, or ""."""
     oom_score_adj: int = 0
 
 
@@ -72,9 +71,9 @@ class SendSignals:
 
 @dataclass(frozen=True, slots=True)
 class ReadOutput:
-    """Read the output of a program until its end, and write it to a log file or to the cluster log.
+    """Copy a program's output to a log file or the cluster log, until EOF.
 
-    Files: the output, the pipe for lines of the cluster log, and the `secrets_file` if the resource has secrets.
+    Descriptors: the output, the pipe for the cluster log, and the `secrets_file` if the resource has secrets.
     """
 
     log_path: str
@@ -99,14 +98,14 @@ def decode(packet: bytes) -> Request:
 
 
 def secrets_file(secrets: tuple[str, ...]) -> int:
-    """Return an open file in memory with the texts that a helper must hide. They may be too large for a packet."""
+    """Return a memfd with the secrets that the helper must mask. They may be too large for a packet."""
     descriptor = os.memfd_create("secrets")
     os.write(descriptor, json.dumps(secrets).encode())
     return descriptor
 
 
 def read_secrets_file(descriptor: int) -> list[str]:
-    """Return the texts in a file of `secrets_file`, and close the file."""
+    """Return the secrets in a `secrets_file`, and close it."""
     secrets: list[str] = json.loads(os.pread(descriptor, os.fstat(descriptor).st_size, 0))
     os.close(descriptor)
     return secrets

@@ -1,7 +1,7 @@
-"""A sandbox: the processes of one resource, which all end together.
+"""A sandbox: the processes of one resource, which are killed as a unit.
 
-See `first_process` for how a sandbox contains its processes. The resource host uses this module. It learns from the
-first process which programs have ended, and it starts and signals programs through the process helper.
+`first_process` explains the containment. The resource host learns of exits from the init process, and starts and
+signals programs through the process helper.
 """
 
 from __future__ import annotations
@@ -22,45 +22,45 @@ from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, SendSig
 from quorate.runtime.tasks import start_task
 
 ALL_PROCESSES: Final = -1
-"""The target of a signal for every process of a sandbox except its first process (kill(2))."""
+"""The kill(2) target for every process of a sandbox except init."""
 
 
 class LaunchFailed(Exception):
-    """Raised if a program cannot be started as described. The text names the step that failed, and the reason."""
+    """Raised if a program cannot be started. The message names the failed step and the reason."""
 
 
 class Sandbox:
-    """A running sandbox. `open_sandbox` makes it."""
+    """A running sandbox, created by `open_sandbox`."""
 
     def __init__(self, helper: Helper, pid: int, wake: int, status: int) -> None:
         self.pid = pid
-        """The id of the first process."""
+        """PID of the init process."""
         self.start_time_ticks = start_time_ticks(pid)
         self.on_empty: Callable[[], None] = lambda: None
-        """Called when the last program of the sandbox, and all processes that it has started, have ended."""
+        """Called when all programs and their descendants have exited."""
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        """Done when all processes of the sandbox have ended."""
+        """Done when all processes of the sandbox have exited."""
         self._helper = helper
         self._wake = wake
         self._handle = os.pidfd_open(pid)
         self._status = PipeReader(status, Lines(self._read_status).feed)
         self._starting = 0
         self._programs: dict[int, asyncio.Future[int | None]] = {}
-        """The results of the programs that have not ended, by their pid in the sandbox."""
+        """Exit code futures of the running programs, by their PID in the sandbox."""
         self._unknown: dict[int, int] = {}
-        """The exit statuses of processes that ended while programs are being started. One may belong to them."""
+        """Exit codes that arrived while programs were starting, and may belong to one of them."""
         self._no_process = self._reported_empty = True
         asyncio.get_running_loop().add_reader(self._handle, self._end)
 
     @property
     def running(self) -> bool:
-        """True if the first process has not ended."""
+        """True until the init process has exited."""
         return not self.ended.done()
 
     @property
     def is_empty(self) -> bool:
-        """True if no process is left except the first one, and no program is being started."""
-        # A program that was just started may be missing in the last report of the first process.
+        """True if only init is left, and no program is starting."""
+        # Init's last report may predate a program that was just started.
         return self._no_process and not self._starting and not self._programs
 
     def contains(self, pid: int) -> bool:
@@ -71,16 +71,16 @@ class Sandbox:
             return False
 
     def adopt(self) -> None:
-        """Tell the helper about this sandbox. A helper that was started again must be told again."""
+        """Register this sandbox with the helper. Repeat it after the helper restarts."""
         self._helper.send(AdoptSandbox(self.pid), (os.dup(self._handle),))
 
     async def start(self, program: StartProgram, output: int) -> tuple[int, asyncio.Future[int | None]]:
-        """Start a program, and return when it is executed. Raises LaunchFailed.
+        """Start a program, and return after its exec. Raises LaunchFailed.
 
-        Return the pid of the program in the sandbox, and its future exit code. The exit code is negative if a signal
-        has killed the program, and None if the program ended with the whole sandbox.
+        Return its PID in the sandbox, and a future for its exit code. The code is negative for a signal, and None if
+        the whole sandbox was killed.
         """
-        # The program may already run when the caller gives up, so the start goes on, and the program is killed then.
+        # On cancellation the program may already be running. So finish the start, then kill it.
         starting = start_task(self._start(program, output), "start of a program", raises=Exception)
         try:
             return await asyncio.shield(starting)
@@ -97,7 +97,7 @@ class Sandbox:
         request, output = replace(program, sandbox=self.pid), os.dup(output)
         try:
             said = b""
-            while not said:  # the helper ended before it had started the program
+            while not said:  # the helper exited before it started the program
                 if not self.running:
                     raise LaunchFailed("the program was ended before it had started")
                 report, report_end = os.pipe()
@@ -131,7 +131,7 @@ class Sandbox:
             self._helper.send(SendSignals(self.pid, target, list(signals)), ())
 
     async def stop(self, grace_s: float) -> None:
-        """Send SIGTERM to all processes of the sandbox. Kill the sandbox when they have ended, or after `grace_s`."""
+        """Send SIGTERM to all processes. Kill the sandbox when they have exited, or after `grace_s`."""
         self.on_empty = self.kill
         if self.is_empty:
             self.kill()
@@ -181,7 +181,7 @@ class Sandbox:
             self.on_empty()
 
     def close(self) -> None:
-        """Kill all processes of the sandbox, and wait a moment for their end without the event loop."""
+        """Kill all processes of the sandbox, and block briefly until they have exited."""
         if self.running:
             self.kill()
             ends_soon(self._handle)
@@ -192,8 +192,8 @@ S = TypeVar("S", bound=Sandbox)
 
 
 async def open_sandbox(helper: Helper, request: OpenSandbox, make: Callable[[Helper, int, int, int], S]) -> S:
-    """Make the first process of a new sandbox. `make` is the class of the sandbox. Raises LaunchFailed."""
-    # The first process may exist when the caller gives up. So the start goes on, and then the process is killed.
+    """Create a sandbox and its init process. `make` is the sandbox class or factory. Raises LaunchFailed."""
+    # On cancellation the init process may already exist. So finish the start, then kill it.
     opening = start_task(_open(helper, request, make), "new sandbox", raises=Exception)
     try:
         return await asyncio.shield(opening)
@@ -216,5 +216,5 @@ async def _open(helper: Helper, request: OpenSandbox, make: Callable[[Helper, in
         if int(pid or 0):
             with contextlib.suppress(ChildProcessError):
                 os.waitpid(int(pid), 0)  # noqa: ASYNC222 - it has already closed its output, and ends at once
-        if said:  # otherwise the helper has ended, and the next one gets the request
+        if said:  # otherwise the helper has exited, and the next one gets the request
             raise LaunchFailed(" ".join(result.splitlines()) or "the first process of the sandbox has ended")

@@ -1,9 +1,9 @@
-"""The parent of one program in a weak sandbox. It does the work of a PID namespace in user space (decision 0307).
+"""The parent of one program in a weak sandbox, which emulates a PID namespace (decision 0307).
 
 As a subreaper (prctl(2)), it inherits every orphan of the program, even a daemon in a new session. It kills them all
-when the first process of the sandbox has exited, and exits when it has no child left.
+when the sandbox's init process exits, and exits when it has no child left.
 
-Standard input is the pidfd of the first process. Exit statuses go to standard output.
+stdin is the pidfd of the init process. Exit statuses go to stdout.
 """
 
 from __future__ import annotations
@@ -19,18 +19,18 @@ from typing import Final, NoReturn
 from quorate.adapters.process.proc import children_of
 
 STARTED: Final = "subreaper"
-"""The first word of the line that tells the resource host the pid and the start time of a subreaper."""
+"""Prefix of the line that reports a subreaper's PID and start time to the resource host."""
 _KILL_AGAIN_S: Final = 0.1
 _CODE: Final = f"import sys; sys.path.insert(0, sys.argv[1]); from {__name__} import main; main()"
 
 
 def has_sandbox_ended() -> bool:
-    """Return True if the first process of the sandbox has exited."""
+    """Return True if the sandbox's init process has exited."""
     return bool(select.select([0], [], [], 0)[0])
 
 
 def execute() -> NoReturn:
-    """Run `main` with an empty environment. The lab then does not kill this process together with its node."""
+    """Exec `main` with an empty environment, so that the lab does not kill this process with its node."""
     sources = str(Path(__file__).resolve().parents[3])
     libraries = {name: os.environ[name] for name in ("LD_LIBRARY_PATH",) if name in os.environ}
     os.execve(sys.executable, [sys.executable, "-I", "-S", "-c", _CODE, sources], libraries)  # noqa: S606 - no shell

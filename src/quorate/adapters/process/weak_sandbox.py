@@ -20,7 +20,7 @@ from quorate.runtime.overriding import override
 
 
 class WeakSandbox(Sandbox):
-    """A running weak sandbox. Its first process has no children: its exit only tells the subreapers to kill."""
+    """A running weak sandbox. Its init process has no children: its exit only tells the subreapers to kill."""
 
     def __init__(self, helper: Helper, pid: int, first_input: int, first_output: int) -> None:
         os.close(first_output)
@@ -49,7 +49,7 @@ class WeakSandbox(Sandbox):
                     if target in {ALL_PROCESSES, pid, -os.getpgid(pid)}:
                         handles[pid] = os.pidfd_open(pid)
                         opened.callback(os.close, handles[pid])
-            for pid in sorted(handles.keys() & self._processes()):  # another process may have got a pid meanwhile
+            for pid in sorted(handles.keys() & self._processes()):  # check again, to guard against PID reuse
                 with contextlib.suppress(ProcessLookupError, PermissionError):
                     for number in signals:
                         signal.pidfd_send_signal(handles[pid], number)  # noqa: TID251 - in this sandbox
@@ -86,7 +86,7 @@ class WeakSandbox(Sandbox):
 
     @override
     def _end(self) -> None:
-        """Report the end only when no subreaper is left. One that reports itself later starts no program."""
+        """Report the exit only when no subreaper is left. One that registers later starts no program."""
         asyncio.get_running_loop().remove_reader(self._handle)
         self._is_ending = True
         self._status.drain()

@@ -1,13 +1,13 @@
-"""Quorum storage on a shared block device with SCSI-3 persistent reservations.
+"""Quorum storage on a shared block device, with SCSI-3 persistent reservations.
 
-Every node that claims the device registers a key of its own and takes the reservation, on all its paths. The last bits
-of the key are its beat, which the holder raises by registering a new key. Another node that has seen the same key
-without a change for long enough preempts this key. From then on, the device refuses all writes of the former holder. So
-the takeover of the storage is safe even if the former holder was only suspended.
+A node claims the device by registering its own key and taking the reservation, on all paths. The key's low bits are a
+renewal counter, which the holder increments by re-registering. Another node preempts a key that has stayed unchanged
+for long enough. The device then rejects all writes of the previous holder, so the takeover is safe even if that node
+was only suspended.
 
-A node mounts the file system after it has taken the reservation, and takes the reservation only if it has no mount of
-the device. A node that gives up control unmounts, and keeps the reservation under a key that any node may preempt at
-once. So the device always refuses the late writes of a node that has lost it (decision 0210).
+A node mounts the file system only after taking the reservation, and takes the reservation only if it has no mount of
+the device. To release control, it unmounts and keeps the reservation under a key that any node may preempt immediately.
+So the device always rejects late writes from a node that has lost it (decision 0210).
 """
 
 from __future__ import annotations
@@ -30,21 +30,19 @@ from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
 
 MOUNT_LIMIT_S: Final = 60.0
-"""The time limit for a mount, in seconds. After a power loss of the holder, the kernel first replays the journal."""
+"""Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
 RENEWALS_PER_LIMIT: Final = 4
-"""How often the key is renewed during a mount, within the time in which the device must answer."""
+"""Number of key renewals per device timeout while a mount is in progress."""
 RENEWALS: Final = 1 << 16
 STARTS: Final = 1 << 12
 
 
 class ClaimKey(LocalValue):
-    """A claim in the form of a registration key of the device.
+    """A claim encoded as a 64-bit reservation key, which shows which node controls the storage.
 
-    The key that holds the reservation shows which node controls the storage.
-
-    Of the 64 bits of a key, 16 stand for the cluster, 20 for the node, 12 for the claim and 16 for its beat. Numbers of
-    nodes are never reused, so they can be much larger than the number of nodes. The beat starts again from 0 after some
-    hours. Nodes are numbered from 1, and a key with the node 0 says that its holder has given up control.
+    It has 16 bits for the cluster, 20 for the node, 12 for the claim and 16 for the renewal counter, which wraps after
+    some hours. Node numbers are never reused, so they can far exceed the node count. They start at 1: node 0 means that
+    the holder has released control.
     """
 
     cluster: int
@@ -54,34 +52,34 @@ class ClaimKey(LocalValue):
 
     @staticmethod
     def of(number: int) -> ClaimKey:
-        """Return the claim that is contained in a key of the device."""
+        """Decode a reservation key."""
         return ClaimKey(number >> 48, number >> 28 & 0xF_FFFF, number >> 16 & 0xFFF, number & 0xFFFF)
 
     @property
     def number(self) -> int:
-        """The number that the device stores as the key."""
+        """The reservation key as an integer."""
         return self.cluster << 48 | self.node << 28 | self.start << 16 | self.renewal
 
     def renewed(self) -> ClaimKey:
-        """Return the key with the next beat of the same claim."""
+        """Return the key with the renewal counter incremented."""
         return ClaimKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWALS)
 
     def yielded(self) -> ClaimKey:
-        """Return the key with which this claim ends. Its number is never 0, which would mean *no key*."""
+        """Return the key that marks this claim as released. It is never 0, which would mean *no key*."""
         return ClaimKey(self.cluster, 0, self.start, self.renewal or 1)
 
     def is_same_claim(self, other: ClaimKey) -> bool:
-        """Return True if both keys differ at most in their beat."""
+        """Return True if the keys differ at most in their renewal counter."""
         return replace(other, renewal=self.renewal) == self
 
 
 def cluster_tag(cluster: str) -> int:
-    """Return 16 bits that stand for the id of a cluster. 16 bits are enough to notice storage of another cluster."""
+    """Hash a cluster ID to 16 bits, which is enough to detect another cluster's storage."""
     return int.from_bytes(hashlib.sha256(cluster.encode()).digest()[:2])
 
 
 class Medium(Protocol):
-    """The file system on the device. All methods may take long, and may raise OSError."""
+    """The file system on the device. All methods may block, and may raise OSError."""
 
     @property
     def descriptors(self) -> tuple[int, ...]:
@@ -89,15 +87,15 @@ class Medium(Protocol):
         ...
 
     def problems(self) -> tuple[Problem, ...]:
-        """Return why the file system is unfit for a quorum storage."""
+        """Return the problems that make the file system unsuitable as quorum storage."""
         ...
 
     def require_unused(self) -> None:
-        """Raise OSError if anything on this machine uses the device, for example the mount of a former claim."""
+        """Raise OSError if anything on this machine uses the device, such as the mount of a previous claim."""
         ...
 
     def attach(self) -> str:
-        """Mount the file system of an unused device, and return its folder."""
+        """Mount the file system of an unused device, and return its root directory."""
         ...
 
     def detach(self, *, may_write: bool) -> None:
@@ -109,7 +107,7 @@ class Medium(Protocol):
         ...
 
     def write_progress(self, block: bytes) -> None:
-        """Replace the record of the member's progress on the device itself, not only in a cache."""
+        """Replace the etcd member's progress record, and flush it to the device."""
         ...
 
 
@@ -123,7 +121,7 @@ class BlockDevice:
     lock_ends_with_holder = False
 
     def __init__(self, open_disk: Callable[[], Disk], medium: Medium, *, limit_s: float) -> None:
-        """`open_disk` opens the device for each piece of work. The device must answer within `limit_s`."""
+        """`open_disk` opens the device for each operation. `limit_s` is the I/O timeout."""
         self._open_disk = open_disk
         self._renewal_s = limit_s / RENEWALS_PER_LIMIT
         self.medium = medium
@@ -134,7 +132,7 @@ class BlockDevice:
         return await self.worker.run(self._check)
 
     async def evidence(self) -> Evidence:
-        """Return which node holds the reservation, and its beat.
+        """Return which node holds the reservation, and its renewal counter.
 
         Raises StorageLost, also if something else on this node uses the device, because the node could not take over.
         """
@@ -164,7 +162,7 @@ class BlockDevice:
             raise ClaimRefused(error("quorum_disk_reserved", key=f"{seen.number:#x}"))
         if seen is not None and seen.node and _claim_of(seen) != unchanged_claim:
             raise ClaimRefused(error("quorum_storage_claim_moves", node=seen.node))
-        # With the reservation, a mount that was left could overwrite what other nodes have written since.
+        # Once reserved, a leftover mount could overwrite what other nodes have written since.
         await self.worker.run(self.medium.require_unused)
         try:
             await self.worker.run(lambda: self._take_reservation(first_key, seen))
@@ -209,7 +207,7 @@ class BlockDevice:
             raise ClaimRefused(error("quorum_storage_held", holder="another node")) from problem
 
     def _mount(self, key: ClaimKey) -> tuple[ClaimKey, str]:
-        """Mount the file system, and raise the beat meanwhile. Return the last key, and the folder."""
+        """Mount the file system while renewing the key. Return the last key and the root directory."""
         with concurrent.futures.ThreadPoolExecutor(1) as pool:  # noqa: TID251 - this is the thread of the storage
             mounting = pool.submit(self.medium.attach)
             while not concurrent.futures.wait([mounting], self._renewal_s).done:
@@ -234,14 +232,14 @@ class BlockDevice:
         return claim
 
     def renewal(self, key: ClaimKey) -> None:
-        """Raise the beat: register the next key. Raises Conflict if another node has preempted the present key."""
+        """Register the next key. Raises Conflict if another node has preempted the current one."""
         with self._reservations() as reservations:
             reservations.renew(key.number, key.renewed().number)
 
     def release_control(self, key: ClaimKey, *, for_good: bool) -> None:
-        """Unmount the file system. If the claim of `key` still holds the reservation, let other nodes take it at once.
+        """Unmount. If this claim still holds the reservation, let other nodes take it immediately.
 
-        The device says which beat the claim has, because a renewal may have arrived after its time limit.
+        The current key is read from the device, because a renewal may have arrived after its timeout.
         """
         held = None
         with contextlib.suppress(OSError, ScsiProblem):
@@ -270,7 +268,7 @@ class DeviceControl:
         self.data_dir = f"{folder}/member"
 
     async def renew(self, progress: Progress) -> None:
-        """Raise the beat, and write the progress of the member if it has risen. Raises StorageLost."""
+        """Increment the renewal counter, and write the member's progress if it advanced. Raises StorageLost."""
         if self._lost:
             raise StorageLost("this node does not control the quorum storage any more")
         last_progress = max(progress, self.claim.progress)
@@ -290,10 +288,7 @@ class DeviceControl:
         self._key, self.claim = key, claim
 
     async def has_member(self, name: str) -> bool:
-        """Return True if the member's folder exists.
-
-        If the folder does not exist, check that the file system is still mounted. Raises StorageLost.
-        """
+        """Return True if the etcd member's directory exists. Raises StorageLost if the mount is gone."""
 
         def look() -> bool:
             if (Path(self.data_dir) / name).is_dir():
@@ -305,7 +300,7 @@ class DeviceControl:
         return await self._device.worker.run(look)
 
     async def give_up(self, *, for_good: bool = False) -> None:
-        """Unmount the file system, and let other nodes take the reservation. With `for_good`, remove it."""
+        """Unmount, and let other nodes take the reservation. With `for_good`, remove the reservation."""
         if not self._given_up:  # otherwise, the mount may belong to the next claim
             self._lost = self._given_up = True
             self.descriptors = ()
@@ -313,7 +308,7 @@ class DeviceControl:
 
 
 def _record(block: bytes) -> tuple[Claim, bool] | None:
-    """Return the claim in a progress record, or None if there is no record. Raises ClaimRefused if it is damaged."""
+    """Parse a progress record. Return None if there is none. Raises ClaimRefused if it is corrupt."""
     try:
         return claim_block.decode(block)
     except claim_block.BadBlock as problem:

@@ -1,8 +1,7 @@
-"""Turns a claim on the quorum storage into one block of bytes, which is overwritten in place.
+"""Serialize a claim on the quorum storage as one block, which is overwritten in place.
 
-The block is one sector, which is written at once. So a reader sees either the old block or the new one. Some storage
-mixes both blocks during a write, and the reader then finds a wrong checksum. If a second read finds it again, the block
-is damaged.
+The block is one sector, so the write is normally atomic. On some storage a reader can see a torn write, which fails the
+checksum. If a second read fails too, the block is corrupt.
 """
 
 from __future__ import annotations

@@ -1,14 +1,12 @@
-"""Quorum storage in a folder, which is local, on NFSv4, or on a cluster file system.
+"""Quorum storage in a directory on a local file system, NFSv4 or a cluster file system.
 
-The folder contains the files `claim` and `lock` and the folder `member`. A node controls the storage if it has a write
-lock on the file `lock`. This lock belongs to an open file description, and the process of the member inherits its
-descriptor. So the lock lasts as long as any process can write to the storage, and ends with the last of these
-processes.
+The directory holds the files `claim` and `lock` and the subdirectory `member`. The node with the write lock on `lock`
+controls the storage. It is an open file description (OFD) lock whose descriptor the etcd member inherits, so it lasts
+as long as any process can write to the storage.
 
-On a local file system, the kernel releases the lock of a dead process at once. On a network file system, the server
-releases the lock of a dead client only after some time (90 s on a usual NFSv4 server). The server may also release the
-lock of a client that still runs, but has lost its connection. Therefore another node may claim storage on a network
-only if the claim has also not changed for long enough. A holder that cannot write to the storage ends its member long
+Locally, the kernel releases a dead process's lock immediately. A file server releases a dead client's lock only after a
+delay (typically 90 s on NFSv4), and may also release the lock of a live but disconnected client. So network storage may
+be claimed only if the claim has also stayed unchanged for long enough. A holder that cannot write stops its member long
 before that.
 """
 
@@ -33,37 +31,34 @@ from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
 
 LOCAL_TYPES: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs", "overlay"})
-"""The file systems of one machine. On these file systems, a lock ends at once when its holder dies."""
+"""Local file systems, on which a lock is released as soon as its holder dies."""
 NO_LOCKS: Final = frozenset({"nfs", "cifs", "smb3", "smbfs", "fuse.sshfs", "fuse.s3fs", "vboxsf", "9p"})
-"""The file systems whose locks exclude only processes of one machine, or can be lost.
-
-Such file systems are NFS before version 4, and programs that only imitate a file system.
-"""
+"""File systems whose locks are only node-local, or can be lost: NFS before version 4, and emulations."""
 READ_ATTEMPTS: Final = 5
 
 _FLOCK: Final = struct.Struct("hhqqi4x")
 
 
 class Directory:
-    """Implements `QuorumStorage` in a folder."""
+    """Implements `QuorumStorage` in a directory."""
 
     def __init__(self, path: Path, *, limit_s: float, find_mount: Callable[[Path], Mount] = mount_of) -> None:
-        """`path` is the folder. If its file system does not answer within `limit_s`, the storage counts as lost."""
+        """The storage at `path` counts as lost if it does not respond within `limit_s`."""
         self.path = path
         self._find_mount = find_mount
         self.worker = Worker(str(path), limit_s)
 
     @property
     def lock_ends_with_holder(self) -> bool:
-        """True if a lock ends at once when its holder dies, which is so only on file systems of one machine."""
+        """True if a lock is released as soon as its holder dies, which only local file systems do."""
         return self._find_mount(self.path).type in LOCAL_TYPES
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return problems if the folder does not exist, cannot be written, or has no locks that exclude others."""
+        """Return problems if the directory is missing, is not writable, or lacks working locks."""
         return await self.worker.run(self._check)
 
     async def evidence(self) -> Evidence:
-        """Return the present claim on the storage, and if its lock is held. Raises StorageLost."""
+        """Return the current claim, and whether the lock is held. Raises StorageLost."""
         return await self.worker.run(self._evidence)
 
     async def claim(
@@ -85,7 +80,7 @@ class Directory:
         try:
             return DirectoryControl(self, await self.worker.run(work), taken.pop())
         except BaseException:
-            await self.worker.clean_up(release_lock)  # work that hangs may still take the lock
+            await self.worker.clean_up(release_lock)  # a hung operation may still take the lock
             raise
 
     # The methods below run in the thread of the worker.
@@ -98,7 +93,7 @@ class Directory:
         kind = mount.type
         if kind in NO_LOCKS:
             return (error("quorum_storage_without_locks", where=where, path=where, type=kind),)
-        # A file server decides itself who may write. It often shows the files of root as those of `nobody`.
+        # A file server enforces its own permissions, and often squashes root to `nobody`.
         if reason := change_problem(where) if kind in LOCAL_TYPES else replace_problem(str(mount.point)):
             return (error("quorum_directory_unsafe", where=where, path=where, reason=reason),)
         trial = self.path / f".trial-{secrets.token_hex(4)}"
@@ -133,7 +128,7 @@ class Directory:
         self, wanted: Claim, unchanged_claim: Claim | None, newest: Progress, *, known: bool
     ) -> tuple[Claim, int]:
         if known and self.read_claim() is None:
-            raise ClaimRefused(error("quorum_storage_empty", where=str(self.path)))  # before a file is made
+            raise ClaimRefused(error("quorum_storage_empty", where=str(self.path)))  # before a file is created
         if reason := link_problem(str(self.path / "member")):
             raise ClaimRefused(error("quorum_directory_unsafe", where=str(self.path), path=self.path, reason=reason))
         lock = os.open(self.path / "lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
@@ -159,7 +154,7 @@ class Directory:
         claim = replace(wanted, progress=former.progress if former is not None else Progress())
         self.write_claim(claim, yielded=False, is_first=former is None and not known)
         (self.path / "member").mkdir(mode=0o700, exist_ok=True)
-        flush_shared_folder(self.path)  # the first claim has made both names
+        flush_shared_folder(self.path)  # the first claim has created both entries
         return claim
 
     def _held_problem(self) -> Problem:
@@ -184,8 +179,7 @@ class Directory:
         """
         for attempt in range(READ_ATTEMPTS):
             try:
-                # The file is opened again for each attempt. On NFS, only a file that was opened again shows the newest
-                # bytes.
+                # Reopen the file for each attempt: NFS guarantees fresh data only after an open.
                 return claim_block.decode(read_start(str(self.path / "claim"), claim_block.BLOCK_BYTES + 1))
             except FileNotFoundError:
                 self.path.stat()
@@ -196,9 +190,9 @@ class Directory:
         return None
 
     def write_claim(self, claim: Claim, *, yielded: bool, is_first: bool = False) -> None:
-        """Write a claim, and flush it to the storage. Raises OSError.
+        """Write a claim and flush it. Raises OSError.
 
-        Only the first claim creates the file. The storage can be unmounted at any moment, and leave an empty folder.
+        Only the first claim creates the file, because an unmount can leave an empty directory at any time.
         """
         flags = os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC | (os.O_CREAT if is_first else 0)
         descriptor = os.open(self.path / "claim", flags, 0o600)
@@ -225,16 +219,13 @@ class DirectoryControl:
         return (self._lock,) if self._lock >= 0 else ()
 
     async def renew(self, progress: Progress) -> None:
-        """Raise the beat in the claim, to keep control of the storage. Raises StorageLost."""
+        """Increment the claim's renewal counter, to keep control. Raises StorageLost."""
         renewed = replace(self.claim, renewal=self.claim.renewal + 1, progress=max(progress, self.claim.progress))
         await self._write(renewed, yielded=False)
         self.claim = renewed
 
     async def has_member(self, name: str) -> bool:
-        """Return True if the member's folder exists.
-
-        If the folder does not exist, check that the storage still has the claim of this node. Raises StorageLost.
-        """
+        """Return True if the etcd member's directory exists. Raises StorageLost if this node's claim is gone."""
         storage, claim = self._storage, self.claim
 
         def look() -> bool:
@@ -250,12 +241,12 @@ class DirectoryControl:
         return await storage.worker.run(look)
 
     async def give_up(self, *, for_good: bool = False) -> None:  # noqa: ARG002 - a folder needs no protection
-        """Write into the claim that this node gives up control, if the storage can be written, and release the lock."""
+        """Mark the claim as yielded, if the storage is writable, and release the lock."""
         with contextlib.suppress(StorageLost):
             await self._write(self.claim, yielded=True)
         self._lost = True
         if self._lock >= 0:
-            # On NFS, closing can hang. And the lock must last until a write that hangs has ended.
+            # On NFS, close can hang. The lock must also outlast any hung write.
             lock, self._lock = self._lock, -1
             await self._storage.worker.clean_up(lambda: os.close(lock))
 
@@ -277,7 +268,7 @@ class DirectoryControl:
 
 
 def take_lock(descriptor: int) -> bool:
-    """Take the write lock of the whole file for an open file description. Return True if the lock was free."""
+    """Try to take an OFD write lock on the whole file. Return True on success."""
     try:
         fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, _FLOCK.pack(fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0))
     except BlockingIOError:

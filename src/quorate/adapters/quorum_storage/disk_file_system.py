@@ -1,8 +1,8 @@
-"""Mount the file system of a quorum disk so that the mount ends with the processes that use it (decision 0210).
+"""Mount a quorum disk so that the mount disappears with the processes that use it (decision 0210).
 
-The mount has no mount point. Only a descriptor leads to it, which the database member inherits. The kernel unmounts the
-file system when the last copy of this descriptor is closed, however its processes end. No other program can keep the
-mount in use, and no other mount namespace gets a copy of it.
+The mount is detached, and is reachable only through a descriptor that the etcd member inherits. The kernel unmounts it
+when the last copy of that descriptor is closed, however the processes exit. No other program can keep it busy, and no
+other mount namespace gets a copy.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class DiskFileSystem:
         self.descriptors: tuple[int, ...] = ()
 
     def problems(self) -> tuple[Problem, ...]:
-        """Return problems if the device has no suitable file system, or is mounted on a folder. Raises OSError."""
+        """Return problems if the device has no suitable file system, or is already mounted. Raises OSError."""
         found = []
         if (kind := self._kind()) not in file_systems.CAN_BE_SHUT_DOWN:
             has = kind or "no file system"
@@ -46,8 +46,8 @@ class DiskFileSystem:
             raise OSError(f"{self._device} {use}")
 
     def attach(self) -> str:
-        """Mount the file system of an unused device, and return its folder. Raises OSError."""
-        self.require_unused()  # otherwise, the kernel would reuse the other mount, with everything that it has cached
+        """Mount the file system of an unused device, and return its root directory. Raises OSError."""
+        self.require_unused()  # otherwise the kernel would reuse the existing superblock and its stale cache
         kind = self._kind()
         if kind not in file_systems.CAN_BE_SHUT_DOWN:
             raise OSError(f"{self._device} has {kind or 'no file system'}, but needs ext4 or XFS")

@@ -19,10 +19,10 @@ T = TypeVar("T")
 
 
 def open_light_witness(kind: LightKind, path: str, cluster: str, *, credentials: Path, limit_s: float) -> LightWitness:
-    """Return the light witness of a cluster, whose record is at `path`.
+    """Return the cluster's light witness at `path`, without contacting it. Raises Refused with all problems.
 
-    No request is sent yet. Raises Refused with every problem found. `credentials` is the path of light-witness.toml on
-    this node. A share needs no credentials. If the light witness does not answer within `limit_s`, it counts as lost.
+    `credentials` is the path of this node's light-witness.toml, which a share does not need. The witness counts as lost
+    if it does not respond within `limit_s`.
     """
     problems: list[Problem] = []
     address = _collect_problems(problems, lambda: read_light_address(kind, path))

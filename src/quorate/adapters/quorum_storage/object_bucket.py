@@ -1,13 +1,11 @@
-"""Reads, writes and removes objects in a bucket, or in a container of blobs, with the library obstore.
+"""Get, put and delete objects in an S3 bucket or Azure blob container, with the obstore library.
 
-`put` names the ETag of the object that it replaces, or says that there is no object yet. If the object in the store is
-another one, the store refuses the write. obstore must not repeat requests by itself, so that the caller gets the real
-result of each request.
+`put` is conditional on the ETag of the object that it replaces, or on its absence. obstore's retries are disabled, so
+that the caller sees the real result of each request.
 
-The blocking functions of obstore run in threads of this module. Threads of obstore itself that pass results to Python
-can crash a process at its end (decision 0036). obstore is loaded with the first request. If the store refuses the
-credentials, they are read again for the next request. So an administrator can replace the credentials while they are in
-use.
+obstore's blocking API runs in this module's threads, because its own threads can crash the process at exit (decision
+0036). It is imported on the first request. Rejected credentials are reloaded for the next request, so an administrator
+can rotate them at run time.
 """
 
 from __future__ import annotations
@@ -34,15 +32,15 @@ T = TypeVar("T")
 
 
 class BucketLost(Exception):
-    """Raised if the store did not answer, or if its answer does not say whether the request was executed."""
+    """Raised if the object store did not respond, or the outcome of the request is unknown."""
 
 
 class BucketDenied(BucketLost):
-    """Raised if the store does not allow a request to this node. The store has executed nothing."""
+    """Raised if the object store denies access. Nothing was executed."""
 
 
 class StoredObject(LocalValue):
-    """An object as it was read from the store. `etag` is the ETag of this version of the object."""
+    """The content and ETag of an object."""
 
     content: bytes
     etag: str
@@ -52,15 +50,15 @@ _ERROR_DETAILS: Final = re.compile(r"<Code>([^<]*)</Code>\s*(?:<Message>([^<\n]*
 _QUERY: Final = re.compile(r"\?\S+")
 _MAX_ERROR_CHARACTERS: Final = 400
 _ROLE_ADDRESS: Final = re.compile(r"/latest/(?:api/token|meta-data)|/metadata/identity/")
-"""The addresses where a machine of Amazon or Azure asks for its role."""
+"""Paths of the AWS and Azure instance metadata endpoints that supply role credentials."""
 _DENIED: Final = {"PermissionDeniedError", "UnauthenticatedError"}
-"""The names of errors of obstore. The error classes are not used, because obstore may not be loaded."""
+"""Names of obstore's access errors. Its classes are not used, because it may not be imported yet."""
 
 
 class Bucket:
-    """The objects in a bucket whose names have one prefix.
+    """The objects under one prefix in a bucket.
 
-    Each method takes at most `limit_s`, and raises BucketLost or BucketDenied.
+    Each method times out after `limit_s`, and raises BucketLost or BucketDenied.
     """
 
     def __init__(
@@ -71,11 +69,7 @@ class Bucket:
         limit_s: float,
         max_requests: int,
     ) -> None:
-        """Set where the bucket is, and how it is used.
-
-        `credentials` is a function that reads the credentials from their file, and may raise Refused. At most
-        `max_requests` requests run at the same time.
-        """
+        """`credentials` loads the credentials, and may raise Refused. `max_requests` limits concurrency."""
         self._address = address
         self._credentials = credentials
         self._limit_s = limit_s
@@ -83,7 +77,7 @@ class Bucket:
         self._pool = Pool(max_requests)
 
     def key(self, name: str) -> str:
-        """Return the whole name of an object in the bucket."""
+        """Return the full key of an object."""
         return f"{self._address.prefix}/{name}" if self._address.prefix else name
 
     async def get(self, name: str) -> StoredObject | None:
@@ -94,9 +88,9 @@ class Bucket:
         return await self._run(lambda opened: self._get(opened, name))
 
     async def put(self, name: str, content: bytes, *, replaces: str | None) -> str | None:
-        """Write an object if its ETag is still `replaces`, or, if `replaces` is None, if there is no such object.
+        """Write an object if its ETag is still `replaces`, or if it is absent and `replaces` is None.
 
-        Return the new ETag, or None if the store refused the write.
+        Return the new ETag, or None if the precondition failed.
         """
         return await self._run(lambda opened: self._put(opened, name, content, replaces))
 
@@ -105,10 +99,7 @@ class Bucket:
         await self._run(lambda opened: self._remove(opened, name))
 
     async def _run(self, request: Callable[[Opened], T]) -> T:
-        """Run a request to the store in a thread.
-
-        Wait for the request at most `limit_s`. A request that takes longer is ended by the time-out of obstore.
-        """
+        """Run a request in a thread, and wait at most `limit_s`. obstore's own timeout aborts a slower one."""
         try:
             async with asyncio.timeout(self._limit_s):
                 with belonging_to(self._pool):
@@ -173,9 +164,9 @@ class Bucket:
             obstore.delete(opened.store, self.key(name))
 
     def _remove_by_signature(self, opened: Opened, name: str) -> None:
-        """Remove an object with a shared access signature.
+        """Delete a blob with a SAS token.
 
-        obstore would send a batch of deletions to the whole account, but the signature is valid only for one container.
+        obstore would send a batch delete to the whole account, but the token is valid for only one container.
         """
         from urllib.request import getproxies  # noqa: TID251 - it sends no request
 
@@ -184,7 +175,7 @@ class Bucket:
 
         assert isinstance(self._address, AzureAddress)
         url = f"{self._address.endpoint}/{self._address.container}/{self.key(name)}?{opened.sas_token}"
-        known = getproxies()  # obstore uses the proxy of the environment, and this request must take the same way
+        known = getproxies()  # obstore uses the proxy of the environment, so this request must too
         proxy = Proxy(known.get(urlsplit(url).scheme, ""), known.get("no", "")).url_for(url)
         with contextlib.closing(BlockingHttpClient(opened.context or True, proxy=proxy)) as http:
             status = http.send(HttpRequest("DELETE", url, limit_s=self._limit_s, most_bytes=0, cuts=True)).status
@@ -203,7 +194,7 @@ class Bucket:
 
 
 def _describe_error(problem: Exception) -> str:
-    """Return the text of an error, without the queries of its addresses. A query may contain a signature."""
+    """Format an error without URL query strings, which may contain a signature."""
     text = str(problem).partition("\n\nDebug source")[0]
     message, _, document = text.partition("<?xml")
     details = _ERROR_DETAILS.search(document)

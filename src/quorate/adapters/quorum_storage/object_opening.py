@@ -1,8 +1,8 @@
-"""Open the object store of a light witness with the library obstore.
+"""Open a light witness's object store with the obstore library.
 
-obstore reads missing settings from the environment. Two nodes with different environments could look for the record of
-the light witness in two places, and both could go on alone. Therefore this module sets everything that determines the
-place of the record. The credentials come from light-witness.toml if this file contains them.
+obstore takes missing settings from the environment. Two nodes with different environments could then use different
+records, and cause split brain. So everything that determines the record's location is set explicitly. Credentials come
+from light-witness.toml, if it has them.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _NO_RETRIES: Final[RetryConfig] = {"max_retries": 0}
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Opened:
-    """An open object store, with the signature and the certificates for requests that do not use the library."""
+    """An object store client, plus the SAS token and TLS context for requests that bypass obstore."""
 
     store: S3Store | AzureStore
     sas_token: str
@@ -41,9 +41,9 @@ class Opened:
 
 
 def open_store(address: S3Address | AzureAddress, known: Credentials, limit_s: float) -> Opened:
-    """Load the library obstore, and open the object store.
+    """Import obstore and create a client, without sending a request. Raises obstore's errors.
 
-    No request is sent yet. Raises the errors of the library. `limit_s` is the time limit of each request.
+    `limit_s` is the timeout for each request.
     """
     client: ClientConfig = {
         "allow_http": address.endpoint.startswith("http://"),

@@ -13,7 +13,7 @@ from quorate.ports.quorum_storage import QuorumStorage
 
 
 def open_storage(kind: Literal["directory", "block_device"], path: Path, *, limit_s: float) -> QuorumStorage:
-    """Return the quorum storage of this kind at `path`. It counts as lost if it does not answer within `limit_s`."""
+    """Return the quorum storage at `path`. It counts as lost if it does not respond within `limit_s`."""
     match kind:
         case "directory":
             return Directory(path, limit_s=limit_s)

@@ -1,7 +1,7 @@
-"""Read light-witness.toml: the credentials of this node for the light witness of its cluster (decision 0036).
+"""Read this node's light witness credentials from light-witness.toml (decision 0036).
 
-Each node has its credentials in a file, not in the cluster database. More people can read the cluster database, its
-backups and its history than should be able to write to the light witness.
+They are not in the cluster database, because not everyone who can read it, its backups or its history should be able to
+write to the witness.
 """
 
 from __future__ import annotations
@@ -27,23 +27,19 @@ _PATTERNS: Final = {
     "account_key": re.compile(r"(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?"),
     "sas_token": re.compile(r"\??[a-z]+=[!-%'-~]*(?:&[a-z]+=[!-%'-~]*)*"),
 }
-"""The allowed form of values that are sent in the header of a request. The library obstore crashes if such a value has
-another form."""
+"""Patterns for values that are sent in HTTP headers. obstore crashes on malformed ones."""
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Credentials:
-    """The credentials for one kind of light witness.
-
-    If the credentials are empty, the library obstore uses the role of the machine, or the environment.
-    """
+    """Credentials for one kind of light witness. If empty, obstore uses the instance role or the environment."""
 
     access_key_id: str = ""
     secret_access_key: str = ""
     account_key: str = ""
     sas_token: str = ""
     ca: bytes = b""
-    """Certificates (PEM) of authorities that are trusted in addition to those of the system."""
+    """PEM certificates of CAs to trust in addition to the system's."""
 
 
 def read_credentials(path: Path, kind: Literal["s3", "azure"]) -> Credentials:
@@ -67,8 +63,8 @@ def read_credentials(path: Path, kind: Literal["s3", "azure"]) -> Credentials:
 def _tables(path: Path) -> dict[str, dict[str, str]]:
     """Return the tables of light-witness.toml. Raises Refused. An error never contains a line of the file."""
     try:
-        # The file is opened only once. So the checked mode and the content belong to the same file, even if another
-        # file gets its name. O_NONBLOCK is used because a pipe with this name must not block the node.
+        # Open the file only once, so that the checked mode and the content belong to the same inode. O_NONBLOCK keeps a
+        # FIFO with this name from blocking the node.
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
         try:
             status = os.fstat(descriptor)
@@ -88,7 +84,7 @@ def _tables(path: Path) -> dict[str, dict[str, str]]:
         return tomllib.loads(content.decode())
     except UnicodeDecodeError:
         raise Refused([error("light_credentials_not_utf8", where=str(path), file=path)]) from None
-    except (ValueError, RecursionError) as problem:  # tomllib has no error of its own for long numbers or many levels
+    except (ValueError, RecursionError) as problem:  # tomllib raises these for huge numbers and deep nesting
         raise Refused([error("light_credentials_not_toml", where=str(path), file=path, problem=problem)]) from None
 
 

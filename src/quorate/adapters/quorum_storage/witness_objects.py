@@ -1,16 +1,13 @@
-"""A light witness in a bucket, or in a container of blobs: one object (decision 0036).
+"""A light witness stored as one object in an S3 bucket or Azure blob container (decision 0036).
 
-A node replaces this object only if the object has not changed since the node read it.
+`swap` is a compare-and-swap: it reads the object, compares it, and writes on the condition that the ETag is unchanged
+or the object still absent. So a request that executes after its sender gave up cannot overwrite a newer record.
 
-`swap` reads the object, compares it, and writes a new one on the condition that the ETag of the object has not changed.
-If `swap` expects no object, the condition is that none exists. The store may execute a request late, after its sender
-gave up. Because of the condition, a late request cannot replace what was written in between.
+If a write's outcome is unknown, or its precondition fails, `swap` reads the object again. Each record has the random
+name of its swap, so a node recognizes its own.
 
-If the result of a write is unknown, or if the store says that another node was first, `swap` reads the object once
-more. Each record contains the random name of its swap, so a node recognises its own record.
-
-Some stores accept conditional writes but ignore the condition. With such a store, both nodes would go on alone.
-Therefore `check` tests the conditions, with single writes and with simultaneous ones.
+Some object stores accept conditional writes but ignore the condition, which would cause split brain. So `check` tests
+the conditions, with single and concurrent writes.
 """
 
 from __future__ import annotations
@@ -26,14 +23,14 @@ from quorate.model.quorum.light_witness import LightRecord
 from quorate.ports.light_witness import WitnessLost
 
 SIMULTANEOUS_WRITERS: Final = 5
-"""The number of simultaneous writers with which `check` tests the store."""
+"""Number of concurrent writers with which `check` tests the object store."""
 
 
 class Objects:
     """Implements `LightWitness` in an object store."""
 
     def __init__(self, bucket: Bucket, cluster: str, *, limit_s: float) -> None:
-        """`bucket` contains the record. If it does not answer within `limit_s`, the light witness counts as lost."""
+        """`bucket` holds the record. The witness counts as lost if it does not respond within `limit_s`."""
         self._bucket = bucket
         self._name = f"quorate-{cluster}.json"
         self._limit_s = limit_s
@@ -100,10 +97,10 @@ class Objects:
     def _record(self, found: StoredObject | None) -> LightRecord | None:
         return decode(found.content, LightRecord, self._bucket.key(self._name)) if found is not None else None
 
-    # Test of the store
+    # Testing conditional writes
 
     async def _try(self, trial: str) -> str:
-        """Return the name of the first test of conditional writes that fails, or an empty text. Raises BucketLost."""
+        """Return a description of the first failing conditional-write test, or "". Raises BucketLost."""
         if await self._bucket.get(trial) is not None:
             return "read an object that does not exist"
         first = await self._bucket.put(trial, b"first", replaces=None)

@@ -1,13 +1,11 @@
-"""A light witness on a share that can be mounted: SMB, or NFS of any version, but not a synchronised folder.
+"""A light witness on a mounted SMB or NFS share (any version, but not a file-sync service).
 
-The share needs no locks. The first `swap` of a cluster makes the folder of this cluster on the share. The folder of the
-share itself is never made: if it is missing, the light witness is lost, not empty. Generation n of the record is a
-folder `generation-n` with one file.
+It needs no locks. The first `swap` creates the cluster's directory on the share. The share's own directory is never
+created: if it is missing, the witness is lost, not empty. Generation n of the record is a directory `generation-n` with
+one file, and only the highest generation counts.
 
-To write a new generation, a node makes a folder with another name and then renames it. A folder cannot get the name of
-a folder that is not empty. So exactly one of several writers makes the next generation. Only the record with the
-highest generation counts. If the share has returned an old list of its folders, the folder cannot be renamed. All
-generations except the last few are removed.
+A node writes a generation under a temporary name, and then renames it. Renaming onto a non-empty directory fails, so
+exactly one of several writers wins, even if the share returned a stale listing. Only the last few generations are kept.
 """
 
 from __future__ import annotations
@@ -30,23 +28,20 @@ from quorate.ports.quorum_storage import StorageLost
 PREFIX: Final = "generation-"
 _GENERATION: Final = re.compile(f"{PREFIX}([0-9]{{1,18}})")
 KEPT_GENERATIONS: Final = 8
-"""The number of generations of the record that are kept.
-
-This number is higher than the number of swaps that are possible while a share returns an old list of its folders.
-"""
+"""Number of generations to keep. It exceeds the number of swaps possible while a listing is stale."""
 
 
 class Share:
     """Implements `LightWitness` on a share."""
 
     def __init__(self, share: Path, cluster: str, *, limit_s: float) -> None:
-        """`share` is a folder. If it does not answer within `limit_s`, the light witness counts as lost."""
+        """The witness in the directory `share` counts as lost if it does not respond within `limit_s`."""
         self._share = share
         self._path = share / f"quorate-{cluster}"
         self._worker = Worker(str(share), limit_s)
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return problems if the share does not exist, cannot be written, or lets two writers make one generation."""
+        """Return problems if the share is missing, is not writable, or lets two writers create one generation."""
         try:
             return await self._worker.run(self._check)
         except StorageLost as lost:
@@ -115,7 +110,7 @@ class Share:
                 made.rename(self._folder(wanted.generation))
             except OSError:
                 if self._folder(wanted.generation).is_dir():
-                    return self._read() == wanted  # the share may have got this rename twice, and the second one fails
+                    return self._read() == wanted  # a retransmitted rename fails although the first one succeeded
                 raise
         finally:
             shutil.rmtree(made, ignore_errors=True)

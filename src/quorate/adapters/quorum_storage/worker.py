@@ -1,7 +1,6 @@
-"""Run all work on a storage in one thread, so that storage that hangs blocks nothing else.
+"""Run all I/O for one storage in one thread, so that hung storage blocks nothing else.
 
-While one piece of work hangs, every further piece of work fails at once. So the number of threads does not grow. Only
-clean-up waits for its turn.
+While an operation hangs, further ones fail immediately, so threads do not pile up. Only cleanup is queued.
 """
 
 from __future__ import annotations
@@ -18,13 +17,10 @@ T = TypeVar("T")
 
 
 class Worker:
-    """Runs work in the thread for one storage. `name` is the name of the storage in error messages."""
+    """Runs operations in one storage's thread. `name` identifies the storage in error messages."""
 
     def __init__(self, name: str, limit_s: float, answers: tuple[type[Exception], ...] = (ClaimRefused,)) -> None:
-        """`limit_s` is the time limit for one piece of work.
-
-        `answers` are errors that the work raises on purpose. All other errors mean that the storage has failed.
-        """
+        """`limit_s` is the timeout per operation. Any exception not in `answers` means that the storage failed."""
         self._name = name
         self._limit_s = limit_s
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="quorum-storage")
@@ -32,19 +28,19 @@ class Worker:
         self._hangs: Callable[[], bool] = lambda: False
 
     async def run(self, work: Callable[[], T], limit_s: float | None = None) -> T:
-        """Run one piece of work in the thread, and return its result. `limit_s` replaces the usual time limit.
+        """Run an operation in the thread and return its result. `limit_s` overrides the default timeout.
 
-        Raises StorageLost if the storage fails or the work takes too long, and the errors in `answers`. Other people
-        may be able to write to the storage, and nothing that they write there may end the service.
+        Raises the errors in `answers`, and StorageLost on any other failure or a timeout. Others may be able to write
+        to the storage, and nothing that they write may crash the daemon.
         """
         if self._hangs():
             raise StorageLost(f"{self._name} does not answer")
         return await self._result(asyncio.get_running_loop().run_in_executor(self._pool, work), limit_s)
 
     async def clean_up(self, work: Callable[[], object]) -> None:
-        """Run `work` after all earlier work, however long that hangs. Errors of the storage are ignored.
+        """Queue `work` behind all earlier operations, even hung ones, and ignore storage errors.
 
-        Return when the work is done, or when the storage does not answer. Other work is refused until it is done.
+        Return when it is done or the storage is unresponsive. Other operations are refused until it is done.
         """
         task = asyncio.get_running_loop().run_in_executor(self._pool, work)
         if self._hangs():
@@ -60,7 +56,7 @@ class Worker:
     async def _result(self, task: asyncio.Future[T], limit_s: float | None = None) -> T:
         limit_s = limit_s or self._limit_s
         task.add_done_callback(_ignore_late_error)  # the caller can be cancelled
-        await asyncio.wait([task], timeout=limit_s)  # unlike `timeout`, it takes an answer that a busy loop sees late
+        await asyncio.wait([task], timeout=limit_s)  # unlike `timeout`, accepts a result that a busy loop sees late
         if not task.done():
             self._leave_behind(task)
             raise StorageLost(f"{self._name} has not answered for {limit_s:g} s")
@@ -73,6 +69,6 @@ class Worker:
 
 
 def _ignore_late_error(late: asyncio.Future[T]) -> None:
-    """Read the error of work that ended too late, so that Python does not report it. The next work shows its effect."""
+    """Retrieve the exception of a late operation, so that asyncio does not log it."""
     if not late.cancelled():
         late.exception()

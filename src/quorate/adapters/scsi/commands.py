@@ -1,7 +1,7 @@
-"""Builds the commands of SCSI persistent reservations, and reads the answers (SPC-4, sections 5.9, 6.13 and 6.14).
+"""Build SCSI persistent reservation commands and parse the responses (SPC-4 sections 5.9, 6.13, 6.14).
 
-The keys of a device are 64-bit numbers, and 0 means *no key*. Each path to the device registers a key for itself. One
-of these paths holds the reservation, and the type of the reservation says which paths may write. All paths may read.
+Keys are 64-bit numbers, and 0 means *no key*. Each path to the device registers its own key. One path holds the
+reservation, whose type says which paths may write. All paths may read.
 """
 
 from __future__ import annotations
@@ -13,18 +13,18 @@ from typing import Final, Protocol
 from quorate.model.base import LocalValue
 
 ANSWER_BYTES: Final = 8192
-"""The largest size of an answer in bytes, which is enough for a thousand registrations. A cluster has at most 64 nodes
-with a few paths each."""
+"""Allocation length for responses: enough for 1000 registrations. A cluster has at most 64 nodes with a few paths
+each."""
 
 _NO_SENSE, _UNIT_ATTENTION, _ILLEGAL_REQUEST = 0x0, 0x6, 0x5
 _COMMUNICATION_FAILURE: Final = (0x2, 0x0800)
-"""Sense key and code. The iSCSI target of Linux also answers this if it cannot write its file of reservations."""
+"""Sense key and code. The Linux iSCSI target also returns this if it cannot write its reservations file."""
 _IN, _OUT = 0x5E, 0x5F
 _KEYS, _RESERVATION = 0, 1
 
 
 class Status(IntEnum):
-    """The status with which a device answers a command."""
+    """SCSI status codes."""
 
     GOOD = 0x00
     CHECK_CONDITION = 0x02
@@ -43,7 +43,7 @@ class Writers(IntEnum):
 
 
 class Action(IntEnum):
-    """The actions that the command PERSISTENT RESERVE OUT can carry out."""
+    """Service actions of PERSISTENT RESERVE OUT."""
 
     REGISTER = 0
     RESERVE = 1
@@ -54,7 +54,7 @@ class Action(IntEnum):
 
 
 class ScsiProblem(Exception):
-    """Raised if the device did not execute a command, or if its answer does not follow the standard."""
+    """Raised if the device did not execute a command, or its response is malformed."""
 
 
 class Conflict(ScsiProblem):
@@ -66,24 +66,24 @@ class Unsupported(ScsiProblem):
 
 
 class Answer(LocalValue):
-    """The device's answer to one command."""
+    """The device's response to one command."""
 
     status: int
     data: bytes = b""
     sense_key: int = 0
     sense_code: int = 0
-    """The additional sense code and its qualifier, which say why a command failed, as one number."""
+    """The additional sense code and its qualifier (ASC/ASCQ), as one number."""
 
 
 class Transport(Protocol):
-    """Sends one command to the device and waits for its answer. Raises OSError if the device cannot be reached."""
+    """Sends SCSI commands synchronously. Raises OSError if the device is unreachable."""
 
     def send(self, command: bytes, data: bytes) -> Answer:
-        """Send a command with data to the device, and return its answer."""
+        """Send a command with data-out, and return the response."""
         ...
 
     def receive(self, command: bytes, count_bytes: int) -> Answer:
-        """Send a command to the device, and return its answer, which has at most `count_bytes`."""
+        """Send a command, and return the response with at most `count_bytes` of data-in."""
         ...
 
 
@@ -114,7 +114,7 @@ class Reservation(LocalValue):
 
 
 def decode_reservation(data: bytes) -> Reservation:
-    """Return the reservation that an answer contains. Raises ScsiProblem if the answer is not complete."""
+    """Parse a READ RESERVATION response. Raises ScsiProblem if it is truncated."""
     length = _length(data)
     if length == 0:
         return Reservation(0, 0)
@@ -125,7 +125,7 @@ def decode_reservation(data: bytes) -> Reservation:
 
 
 def decode_keys(data: bytes) -> tuple[int, ...]:
-    """Return the registered keys that an answer contains. Raises ScsiProblem if the answer is not complete."""
+    """Parse a READ KEYS response. Raises ScsiProblem if it is truncated."""
     length = _length(data)
     if length % 8 or len(data) < 8 + length:
         raise ScsiProblem(f"the device sent only {len(data)} bytes of keys with {length} bytes")
@@ -133,17 +133,14 @@ def decode_keys(data: bytes) -> tuple[int, ...]:
 
 
 def _length(data: bytes) -> int:
-    """Return the length that an answer gives for its content."""
+    """Return the ADDITIONAL LENGTH field of a response."""
     if len(data) < 8:
         raise ScsiProblem(f"the device sent only {len(data)} bytes, which is too short for an answer")
     return int.from_bytes(data[4:8])
 
 
 def decode_sense(sense: bytes) -> tuple[int, int]:
-    """Return why a command failed: the sense key, and the additional code with its qualifier.
-
-    Return zeros if the device gives no reason. The sense data have the fixed or the descriptor format.
-    """
+    """Parse fixed or descriptor sense data into sense key and ASC/ASCQ. Return zeros if there are none."""
     if len(sense) < 4:
         return 0, 0
     kind = sense[0] & 0x7F
@@ -155,10 +152,7 @@ def decode_sense(sense: bytes) -> tuple[int, int]:
 
 
 def was_executed(answer: Answer, what: str) -> bool:
-    """Return True if the command was executed, and False if it must be sent again.
-
-    Raises ScsiProblem if the answer of the device says something else.
-    """
+    """Return True if the command succeeded, and False if it must be retried. Otherwise raise ScsiProblem."""
     match answer.status:
         case Status.GOOD:
             return True

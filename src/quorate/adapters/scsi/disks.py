@@ -1,4 +1,4 @@
-"""Open a shared disk for reservations, and refuse disks on which a reservation would not do what it should."""
+"""Open a shared disk for reservations, and reject disks that a reservation would not protect."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class DiskPath(Transport, Protocol):
     """One path of this machine to a disk. All methods raise OSError."""
 
     def disable(self) -> None:
-        """Return when no read or write of this machine uses the path any more. It still carries SCSI commands."""
+        """Take the path out of use for I/O, and wait until it is idle. It still carries SCSI commands."""
         ...
 
     def enable(self) -> None:
@@ -43,7 +43,7 @@ class Disk(Protocol):
         ...
 
     def wait_for_writes(self) -> None:
-        """Return when the disk has answered all writes that wait in this machine. Raises OSError."""
+        """Wait until all of this machine's pending writes to the disk have completed. Raises OSError."""
         ...
 
     def close(self) -> None:
@@ -52,14 +52,14 @@ class Disk(Protocol):
 
 
 class NotReservable(OSError):
-    """Raised if a path is no disk that can be reserved. The text names the path and the reason."""
+    """Raised if a path is not a reservable disk. The message names the path and the reason."""
 
 
 def open_disk(disk: str, *, limit_s: float, exclusive: bool = False) -> Disk:
-    """Open a whole disk. Raises NotReservable and OSError.
+    """Open a whole disk, with `limit_s` as the command timeout. Raises NotReservable and OSError.
 
-    The disk must answer each command within `limit_s`. An `exclusive` disk cannot be opened while this machine uses it.
-    Close the disk soon: after a new iSCSI login, the same name stands for a new device.
+    An `exclusive` open fails while this machine uses the disk. Close the disk soon: after a new iSCSI login, the same
+    name refers to a new device.
     """
     status = Path(disk).stat()
     if not stat.S_ISBLK(status.st_mode):
@@ -69,9 +69,9 @@ def open_disk(disk: str, *, limit_s: float, exclusive: bool = False) -> Disk:
 
 
 def multipath_paths(disk: str, description: Path) -> list[Path] | None:
-    """Return the folders in /sys that describe the paths of a multipath disk, or None for a disk with one path.
+    """Return the sysfs directories of a multipath disk's paths, or None for a single-path disk.
 
-    `description` is the folder of the disk itself. Raises NotReservable.
+    `description` is the disk's own sysfs directory. Raises NotReservable.
     """
     mapping = _mapping(description)
     if (description / "partition").exists() or mapping.startswith("part"):
@@ -90,7 +90,7 @@ def multipath_paths(disk: str, description: Path) -> list[Path] | None:
 
 
 def _mapping(description: Path) -> str:
-    """Return the UUID of a device of the device mapper, whose first word says what made it. Other devices have ""."""
+    """Return the device-mapper UUID, whose prefix names the creator, or "" for other devices."""
     with contextlib.suppress(FileNotFoundError):
         return (description / "dm/uuid").read_text().strip()
     return ""
@@ -128,7 +128,7 @@ class _OnlyPath:
 
 
 class _OneOfPaths:
-    """Implements `DiskPath` for a path of a multipath disk. `description` is its folder in /sys."""
+    """Implements `DiskPath` for one path of a multipath disk. `description` is its sysfs directory."""
 
     def __init__(self, description: Path, limit_s: float) -> None:
         self._description = description

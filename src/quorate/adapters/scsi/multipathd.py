@@ -1,8 +1,8 @@
-"""Keep a path of a multipath disk out of use, with the commands `fail path` and `reinstate path` of multipathd.
+"""Disable and enable multipath paths with multipathd's `fail path` and `reinstate path`.
 
-multipathd does not check a path that it has failed on request, so the path stays out of use when its cable is back. A
-note below /run says which paths Quorate has disabled. It outlives the process, and the paths that an administrator has
-failed have none.
+multipathd does not check a path that was failed on request, so it stays unused when its link returns. Marker files
+under /run record the paths that Quorate disabled. They survive the process, and tell these paths from those that an
+administrator failed.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Final
 
 SOCKET: Final = "\0/org/kernel/linux/storage/multipathd"
 DISABLED: Final = Path("/run/quorate/disabled-paths")
-"""The folder with one file for each path that Quorate has disabled."""
+"""Directory with a marker file for each path that Quorate has disabled."""
 
 _LENGTH: Final = struct.Struct("N")
 _MOST_BYTES: Final = 200
@@ -31,7 +31,7 @@ class Multipathd:
         self._notes = notes
 
     def disable(self, path: str) -> None:
-        """Let the kernel send no further read or write over this path."""
+        """Stop the kernel from sending further I/O over this path."""
         self._notes.mkdir(mode=0o700, parents=True, exist_ok=True)
         (self._notes / path).touch()
         self._ask(f"fail path {path}")
@@ -43,11 +43,11 @@ class Multipathd:
             (self._notes / path).unlink(missing_ok=True)
 
     def _ask(self, command: str) -> None:
-        """Send a command. A message in either direction is its length, then a text that ends with a zero byte."""
+        """Send a command. Messages in both directions are a length and a NUL-terminated string."""
         with socket.socket(socket.AF_UNIX) as link:
             link.settimeout(self._limit_s)
             link.connect(self._address)
-            # While multipathd does not run, any user can listen at its socket. So check who answers.
+            # While multipathd is down, any user can bind its abstract socket. So verify the peer.
             _, user, _ = struct.unpack("3i", link.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
             if user != 0:
                 raise OSError(errno.EPERM, f"a program of the user {user} has the socket of multipathd")

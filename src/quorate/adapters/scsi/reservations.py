@@ -1,7 +1,4 @@
-"""Read and change the persistent reservations of a device over one path.
-
-Every step may be repeated, because it does no harm to do a step twice.
-"""
+"""Read and change a device's persistent reservations over one path. Every operation is idempotent."""
 
 from __future__ import annotations
 
@@ -13,10 +10,7 @@ from quorate.adapters.scsi.commands import Action, Answer, Reservation, ScsiProb
 from quorate.model.shown_text import readable
 
 TRIES: Final = 8
-"""The largest number of times that one command is sent.
-
-A device answers *unit attention* once for each event that affected it, and *busy* for a moment.
-"""
+"""Maximum attempts per command. A device reports UNIT ATTENTION once per event, and can briefly be BUSY."""
 
 
 class Reservations:
@@ -27,7 +21,7 @@ class Reservations:
         self._writers = writers
 
     def reservation(self) -> Reservation:
-        """Return the present reservation of the device."""
+        """Return the device's current reservation."""
         command = commands.read_command()
         answer = self._try(lambda: self._transport.receive(command, commands.ANSWER_BYTES), "read reservation")
         return commands.decode_reservation(answer.data)
@@ -40,7 +34,7 @@ class Reservations:
         )
 
     def register(self, key: int) -> None:
-        """Register a key for this path, instead of its former key. The key 0 removes the registration."""
+        """Register a key for this path, replacing any previous one. Key 0 unregisters."""
         self._send(Action.REGISTER_AND_IGNORE, 0, key)
 
     def change_key(self, key: int, new_key: int) -> None:
@@ -56,10 +50,9 @@ class Reservations:
         self._send(Action.RELEASE, key, 0)
 
     def preempt(self, key: int, victim: int) -> None:
-        """Take the reservation from the key `victim`, and remove the registrations of `victim`.
+        """Take the reservation from the key `victim`, and remove its registrations.
 
-        Raises Conflict if `key` is not registered. If the device supports this, it also ends commands that the holder
-        of `victim` had sent before.
+        Also abort its outstanding commands, if the device supports that. Raises Conflict if `key` is not registered.
         """
         try:
             self._send(Action.PREEMPT_AND_ABORT, key, victim)
@@ -67,7 +60,7 @@ class Reservations:
             self._send(Action.PREEMPT, key, victim)
 
     def move_here(self, key: int, former_key: int) -> None:
-        """Take the reservation from another path of this node, as `preempt` does, but end no command."""
+        """Take the reservation from another path of this node, like `preempt` but without aborting commands."""
         self._send(Action.PREEMPT, key, former_key)
 
     def _send(self, action: Action, key: int, new_key: int) -> None:

@@ -15,7 +15,7 @@ SG_IO: Final = 0x2285
 _TO_DEVICE, _FROM_DEVICE, _NO_DATA = -2, -3, -1
 _SENSE_BYTES: Final = 64
 _DRIVER_SENSE: Final = 0x08
-"""The status of the driver if the answer contains sense data. Every other status except 0 is a failure."""
+"""Driver status that only indicates sense data. Any other nonzero status is a failure."""
 
 
 class _Header(ctypes.Structure):
@@ -57,7 +57,7 @@ class SgDevice:
     def __init__(self, device: Path, *, limit_s: float, exclusive: bool = False) -> None:
         self._device = device
         self._limit_ms = round(limit_s * 1000)
-        # Root can send every command in this way. If the device was open for writing, udev would examine it after each
+        # Read-only is enough for root to send any command. A writable open would make udev probe the device after each
         # close.
         flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | (os.O_EXCL if exclusive else 0)
         self._descriptor = os.open(device, flags)
@@ -67,11 +67,11 @@ class SgDevice:
         os.close(self._descriptor)
 
     def send(self, command: bytes, data: bytes) -> Answer:
-        """Send a command with data to the device, and return its answer."""
+        """Send a command with data-out, and return the response."""
         return self._call(command, ctypes.create_string_buffer(data, len(data)), _TO_DEVICE)
 
     def receive(self, command: bytes, count_bytes: int) -> Answer:
-        """Send a command to the device, and return its answer, which has at most `count_bytes`."""
+        """Send a command, and return the response with at most `count_bytes` of data-in."""
         return self._call(command, ctypes.create_string_buffer(count_bytes), _FROM_DEVICE)
 
     def _call(self, command: bytes, data: ctypes.Array[ctypes.c_char], direction: int) -> Answer:

@@ -1,7 +1,7 @@
 """Reserve a shared disk for this node, on all its paths (decision 0264).
 
-A disk with one path accepts only the writes of the path that holds the reservation. A multipath disk must accept those
-of every path with a key. So three rules keep a former owner out:
+A single-path disk accepts writes only from the reservation holder. A multipath disk must accept them from every
+registered path, so three rules keep a previous owner out:
 
 1. A new owner removes every other key before it writes.
 2. A node that uses the disk registers a path only while this path is disabled.
@@ -22,7 +22,7 @@ from quorate.adapters.scsi.reservations import Reservations
 T = TypeVar("T")
 
 ROUNDS: Final = 8
-"""How often a new owner tries to remove the other keys, which the former holder of a quorum disk can still change."""
+"""Maximum attempts to remove the other keys, which the previous holder of a quorum disk can still change."""
 
 
 class SharedDisk:
@@ -33,10 +33,10 @@ class SharedDisk:
         self._is_multipath = disk.is_multipath
         self._writers = Writers.REGISTRANTS if disk.is_multipath else Writers.HOLDER
         self._silent: dict[DiskPath, OSError | ScsiProblem] = {}
-        """The paths that have failed. They get no further command, because each one could take its whole time limit."""
+        """Failed paths. They get no further commands, because each could take the full timeout."""
 
     def reservation(self) -> Reservation:
-        """Return the present reservation of the disk."""
+        """Return the disk's current reservation."""
         return self._on_any(Reservations.reservation)
 
     def keys(self) -> tuple[int, ...]:
@@ -44,7 +44,7 @@ class SharedDisk:
         return self._on_any(Reservations.keys)
 
     def working_path(self) -> Reservations:
-        """Return a path that has just answered."""
+        """Return a path that has just responded."""
         self.reservation()
         return self._over(self._working()[0])
 
@@ -56,7 +56,7 @@ class SharedDisk:
         """
         self._on_each(lambda path: path.register(key))
         with contextlib.suppress(Conflict):
-            # If a path of this node held the reservation with a former key, the new key keeps it.
+            # If a path of this node held the reservation with a previous key, the new key keeps it.
             if self.reservation().key != key:
                 self._on_any(lambda path: path.preempt(key, former) if former else path.reserve(key))
         if not self._shut_others_out(key):
@@ -138,7 +138,7 @@ class SharedDisk:
         return [path for path in self._paths if path not in self._silent]
 
     def _on_any(self, step: Callable[[Reservations], T], paths: Iterable[DiskPath] | None = None) -> T:
-        """Do a step on the first path that answers. A conflict is an answer."""
+        """Run a step on the first path that responds. A conflict counts as a response."""
         for path in self._working() if paths is None else paths:
             try:
                 return step(self._over(path))
@@ -158,7 +158,7 @@ class SharedDisk:
         raise Conflict("no path of this node has the key")
 
     def _on_each(self, step: Callable[[Reservations], None], paths: Iterable[DiskPath] | None = None) -> list[DiskPath]:
-        """Do a step on every path that answers. Return the paths on which the disk has reported a conflict."""
+        """Run a step on every path that responds. Return the paths that reported a conflict."""
         refused = []
         for path in self._working() if paths is None else paths:
             with contextlib.suppress(OSError, ScsiProblem):

@@ -1,1 +1,1 @@
-"""The worker process, its owner in the service, and the channel between them."""
+"""The worker process, its supervisor in the daemon, and the channel between them."""

@@ -1,7 +1,7 @@
 """Pass jobs and their results over a socket pair.
 
-Both ends run the same release as the same user, so the messages are pickles. Pickle reads and writes frames of 64 KiB,
-and releases the GIL between them. So a large message does not stall the event loop of the service.
+Both ends run the same release as the same user, so the messages are pickles. Pickle reads and writes 64 KiB frames and
+releases the GIL between them, so a large message does not stall the daemon's event loop.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from quorate.runtime.threads import belonging_to, charged, cpu_account, in_threa
 
 
 class ChannelClosed(BaseException):
-    """The other end has gone. No job may take this for an error of its own work."""
+    """Raised if the other end has closed. Not an `Exception`, so that no job mistakes it for its own error."""
 
 
 class Outcome(LocalValue):
-    """The result of a call, or the parts of its error. Pickle cannot rebuild errors that have their own `__init__`."""
+    """A call's return value, or its exception in parts: pickle cannot rebuild exceptions with a custom `__init__`."""
 
     value: Any = None
     error: tuple[type[Exception], tuple[object, ...], dict[str, object]] | None = None
@@ -94,7 +94,7 @@ _to_service: Final = ContextVar[_Channel]("channel to the service")
 
 
 class _Proxy:
-    """Stands in the worker for an object of the service."""
+    """The worker's proxy for an object in the daemon."""
 
     def __init__(self, target: int) -> None:
         self._target, self._channel = target, _to_service.get()
@@ -112,7 +112,7 @@ class _Proxy:
 
 
 def serve(connection: socket.socket) -> None:
-    """Run jobs until the service closes its end. Raises MemoryError."""
+    """Run jobs until the daemon closes its end. Raises MemoryError."""
     _to_service.set(channel := _Channel(connection))
     with contextlib.suppress(ChannelClosed):
         while True:
@@ -120,9 +120,9 @@ def serve(connection: socket.socket) -> None:
 
 
 async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcome:
-    """Send a job, answer its callbacks, and return its outcome. Raises ChannelClosed.
+    """Send a job, serve its callbacks, and return its outcome. Raises ChannelClosed.
 
-    After an error or a cancellation, the other end must be closed. That also ends the thread of this call.
+    After an error or a cancellation, the other end must be closed, which also ends this call's thread.
     """
     loop, channel = asyncio.get_running_loop(), _Channel(own := connection.dup())
     charge, ended = cpu_account.get(), asyncio.Event()
@@ -147,7 +147,7 @@ async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcom
                 channel.send(_outcome_of(partial(execute, message)))
             return cast("Outcome", message)
 
-    with belonging_to(None):  # a worker has one job at a time, and waiting for it must not take a thread of a pool
+    with belonging_to(None):  # a worker runs one job at a time, and waiting for it must not use a pool's thread
         try:
             return await in_thread(converse)
         finally:

@@ -1,4 +1,4 @@
-"""Start a worker process for the first job. Kill it at a limit, when its caller leaves, and when it is idle."""
+"""Start a worker process on demand. Kill it at a limit, on cancellation, and when it is idle."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ P = ParamSpec("P")
 
 IDLE_S: Final = 30.0
 GRACE_S: Final = 3.0
-"""How long a job may go on after its caller has left. Otherwise an impatient caller would kill each starting worker."""
+"""Seconds that a job may continue after cancellation, so that impatient callers do not kill every starting worker."""
 log: Final = logging.getLogger("quorate.api")
 
 
 class Limits(LocalValue):
-    """What a worker may use. `time_s` applies to each job, and once more to its wait in the queue."""
+    """Resource limits of a worker. `time_s` applies to each job, and separately to its wait in the queue."""
 
     time_s: float = 60.0
     memory_mib: int = 512
     nice: int = 10
-    """With 19, a worker would need half a minute to start beside one busy program."""
+    """The nice value. With 19, a worker would need half a minute to start beside one busy program."""
 
 
 LIMITS: Final[dict[WorkerName, Limits]] = {
@@ -49,7 +49,7 @@ LIMITS: Final[dict[WorkerName, Limits]] = {
 
 
 class WorkerProcess:
-    """Implements `ports.worker.Worker`. The kernel kills the process if the service ends."""
+    """Implements `ports.worker.Worker`. The kernel kills the process if the daemon exits."""
 
     def __init__(self, name: WorkerName, limits: Limits) -> None:
         self._name, self._limits = name, limits
@@ -109,7 +109,7 @@ class WorkerProcess:
         return process, ours
 
     async def _keep_process(self, descriptor: int) -> Problem:
-        """Run the process until this task is cancelled. If it ends before, return why."""
+        """Run the process until this task is cancelled. If it exits earlier, return the reason."""
         numbers = map(str, (descriptor, self._limits.nice, self._limits.memory_mib << 20))
         words = ("setpriv", "--pdeathsig", "KILL", "--", *python_module(program.__name__, self._name, *numbers))
         try:

@@ -11,16 +11,16 @@ from typing import Final
 from quorate.runtime.process_setup import lower_priority
 
 OUT_OF_MEMORY: Final = 12
-"""The exit status at the memory limit."""
+"""Exit status on reaching the memory limit."""
 
 
 def main() -> None:
-    """Take the limits, and run jobs."""
+    """Apply the resource limits, and serve jobs."""
     descriptor, nice, memory_bytes = map(int, sys.argv[2:])
     lower_priority(nice)
     resource.setrlimit(resource.RLIMIT_DATA, (memory_bytes, memory_bytes))
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # a core dump could contain secrets
-    from quorate.adapters.worker.channel import serve  # also the imports have the low priority
+    from quorate.adapters.worker.channel import serve  # imported late, so that it loads at low priority
 
     try:
         serve(socket.socket(fileno=descriptor))

@@ -1,6 +1,6 @@
-"""Defines the values of which a backup of the cluster database consists (behaviours 02 §9.1).
+"""The values that make up a backup of the cluster database (behaviours 02 §9.1).
 
-`wire.backup_archive` turns these values into a file, and `control.backup.restore` restores the cluster from them.
+`wire.backup_archive` serializes them, and `control.backup.restore` restores the cluster from them.
 """
 
 from __future__ import annotations
@@ -10,11 +10,11 @@ from typing import Final
 from quorate.model.base import Value
 
 BACKUP_FORMAT: Final = 1
-"""The version of the archive format. It rises if an older release would misread an archive."""
+"""Version of the archive format. It is incremented if an older release would misread an archive."""
 
 
 class PassPhraseForm(Value, frozen=True, kw_only=True):
-    """The parameters with which scrypt makes a key from a pass phrase."""
+    """The scrypt parameters for deriving a key from a passphrase."""
 
     salt: bytes
     n: int = 1 << 17
@@ -30,8 +30,7 @@ class BackupManifest(Value, frozen=True, kw_only=True):
     cluster_name: str
     generation: int
     revision: int
-    """The revision of the cluster database at which the backup was made. The backup contains the values that all keys
-    had at this revision."""
+    """The revision of the cluster database that the backup is a snapshot of."""
     at: str
     """The wall time of the backup: UTC in RFC 3339."""
     node: str
@@ -52,10 +51,10 @@ class BackupManifest(Value, frozen=True, kw_only=True):
 
 
 class BackupRequest(Value, frozen=True, kw_only=True):
-    """A request for a backup, which says how to treat secrets. The pass phrase itself is never sent."""
+    """A backup request, which says how to treat secrets. The passphrase itself is never sent."""
 
     pass_phrase: PassPhraseForm | None = None
-    """The parameters with which `key` was made from the pass phrase. None: the backup has no secrets."""
+    """The parameters with which `key` was derived from the passphrase. None: the backup has no secrets."""
     key: str = ""
 
 

@@ -1,8 +1,4 @@
-"""Decompresses data of unknown origin.
-
-A few kilobytes can expand to gigabytes of zeros. Therefore the size limit is checked during decompression, and not only
-after it.
-"""
+"""Decompress untrusted data, enforcing the size limit during decompression to stop zip bombs."""
 
 from __future__ import annotations
 
@@ -12,7 +8,7 @@ from quorate.model.base import Damaged
 
 
 def decompress(data: bytes, max_bytes: int, where: str) -> bytes:
-    """Return the decompressed data. Raise Damaged if it is incomplete, damaged or larger than `max_bytes`."""
+    """Decompress zlib data. Raise Damaged if they are truncated, corrupt or expand beyond `max_bytes`."""
     unpacking = zlib.decompressobj()
     try:
         plain = unpacking.decompress(data, max_bytes + 1)

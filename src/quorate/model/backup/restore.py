@@ -1,4 +1,4 @@
-"""Defines the request for a restore of a backup, and the answer to this request (behaviours 02 §9.1)."""
+"""The request to restore a backup, and its result (behaviours 02 §9.1)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class RestoreRequest(Value, frozen=True, kw_only=True):
     restore_group_states: bool = False
     """If true, groups go online or offline as at the time of the backup. If false, groups that change stay offline."""
     key: str = ""
-    """The key that was made from the pass phrase of the backup. If it is empty, the secrets are not restored."""
+    """The key derived from the backup's passphrase. If it is empty, secrets are not restored."""
     map_nodes: dict[str, str] = {}
     """The names of nodes in the backup, each with the name of the node that replaces it now."""
 
@@ -54,7 +54,7 @@ class RestoreAnswer(Value, frozen=True, kw_only=True):
     cluster: str
     """The name of the cluster from which the backup was made."""
     revision: int
-    """The revision of the database at which the backup was made."""
+    """The revision of the cluster database at which the backup was taken."""
     at: str
     """The time at which the backup was made."""
     preview: bool

@@ -87,7 +87,7 @@ ADDRESS: Final = PropertyDefinition(
     default="",
     words="address at which clients reach the cluster; it moves between the nodes",
 )
-"""The cluster's own address. A resource of the core group has it, and not the record of the cluster."""
+"""The cluster's own address. It is stored in a resource of the core group, not in the cluster's record."""
 
 CLUSTER: Final = PropertyClass(
     "cluster",

@@ -1,4 +1,4 @@
-"""Has the functions with which the other modules of this package define common properties."""
+"""Helpers for defining common properties."""
 
 from __future__ import annotations
 
@@ -18,10 +18,9 @@ from quorate.model.resources.resource_type import NEVER_MS
 
 
 class PropertyClass(LocalValue):
-    """The common properties of one class of objects: those that people can set, and those that are only shown.
+    """The settable and read-only common properties of one class of objects.
 
-    The names in `settable` are the names of the record's fields. The values of `read_only` are derived from other
-    records.
+    The names in `settable` are field names of the record. The values of `read_only` are derived from other records.
     """
 
     name: str
@@ -43,9 +42,9 @@ def property_of(
     set_by_type: bool = False,
     named: Mapping[int, str] | None = None,
 ) -> PropertyDefinition:
-    """Return the definition of a property that people can set. Its type and default are those of the record's field.
+    """Define a settable property, with the type and default of the record's field.
 
-    If `set_by_type` is true, the default comes from the resource type instead. `alias` is the name in WSFC.
+    With `set_by_type`, the default comes from the resource type instead. `alias` is the name in WSFC.
     """
     annotation, field = types_and_defaults(record)[name]
     kind, default = _kind_and_default(field)
@@ -66,7 +65,7 @@ def property_of(
 
 
 def _kind_and_default(field: object) -> tuple[PropertyKind, PropertyValue]:
-    """Return the kind of a property, and its default in the form in which people give it."""
+    """Return a property's kind, and its default in user-facing form."""
     match field:
         case None:
             return PropertyKind.INTEGER, NEVER_MS

@@ -1,7 +1,7 @@
-"""Defines the common properties of groups and group sets (behaviours 05 §3 and §8).
+"""The common properties of groups and group sets (behaviours 05 §3 and §8).
 
-`GroupSpec` and `GroupSetSpec` have the types and defaults of these properties. Only the preferred owners are defined
-separately, because people give names and the record has node numbers.
+Types and defaults come from `GroupSpec` and `GroupSetSpec`. The preferred owners are defined separately, because users
+give node names and the record stores numbers.
 """
 
 from __future__ import annotations

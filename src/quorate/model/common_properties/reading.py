@@ -1,7 +1,7 @@
-"""Finds common properties by name, checks given values, and converts values to fields of records and back.
+"""Look up and validate common properties, and convert between their values and record fields.
 
-A record stores a list as a tuple, quantities as a dictionary, and the default `NEVER_MS` as None. All other values are
-stored unchanged.
+A record stores a list as a tuple, quantities as a dict, and the default `NEVER_MS` as None. Other values are stored
+unchanged.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _WITH_MAINTENANCE = ("cluster", "node", "group", "resource")
 
 
 def find_common(definitions: tuple[PropertyDefinition, ...], name: str) -> PropertyDefinition | None:
-    """Return the property with this name or WSFC name. Upper and lower case are equal, and so are `-` and `_`."""
+    """Find a property by its name or WSFC name, ignoring case and treating `-` as `_`."""
     folded = name.casefold().replace("-", "_")
     return next((d for d in definitions if folded in (d.name, d.reference_alias.casefold()) and folded), None)
 
@@ -35,9 +35,9 @@ def find_common(definitions: tuple[PropertyDefinition, ...], name: str) -> Prope
 def read_common(
     kind: PropertyClass, given: Mapping[str, PropertyValue], where: str
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
-    """Return the given values under the names of Quorate, and all problems with them.
+    """Validate the given values. Return them under their canonical names, with all problems.
 
-    None as a value stands for the default. If a choice has a number in WSFC, the number stands for the choice.
+    None stands for the default. A choice may also be given by its WSFC number.
     """
     if too_many := too_many_given(given, len(kind.settable), kind.name, where):
         return {}, [too_many]
@@ -57,7 +57,7 @@ def read_common(
 
 
 def _by_name(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
-    """Return the name of a choice that is given by its number in WSFC. Read amounts such as `5s`."""
+    """Resolve a choice that is given by its WSFC number, or parse an amount such as `5s`."""
     numbers = {str(number): choice for number, choice in enumerate(definition.choices) if definition.reference_alias}
     return numbers.get(str(value), read_value(definition, value))
 
@@ -76,18 +76,18 @@ def _not_settable(kind: PropertyClass, name: str, where: str) -> Problem:
 
 
 def fields_of(kind: PropertyClass, values: Mapping[str, PropertyValue]) -> dict[str, Any]:
-    """Return checked values as fields of the record. The values have the names of Quorate."""
+    """Convert validated values, keyed by their canonical names, to record fields."""
     definitions = {d.name: d for d in kind.settable}
     return {name: _as_field(definitions[name], value) for name, value in values.items()}
 
 
 def values_of(record: Value, definitions: tuple[PropertyDefinition, ...]) -> dict[str, PropertyValue]:
-    """Return the values of a record in the form in which people give them."""
+    """Return a record's property values in user-facing form."""
     return {d.name: _as_value(d, getattr(record, d.name)) for d in definitions}
 
 
 def record_problems(kind: PropertyClass, record: Value, definitions: tuple[PropertyDefinition, ...]) -> list[Problem]:
-    """Return all problems with these properties of a record from another source. Default values are always valid."""
+    """Validate these properties of a record from another source. Default values are always valid."""
     given = values_of(record, definitions)
     changed = {d.name: given[d.name] for d in definitions if given[d.name] != d.default}
     return read_common(kind, changed, "properties")[1]

@@ -149,7 +149,7 @@ NOT_OFFERED: Final = (
 
 
 def reason_for(kind: str, name: str) -> str:
-    """Return the reason why Quorate does not have this property of WSFC. Return "" if it is not listed here."""
+    """Return why Quorate lacks this WSFC property, or "" if it is not listed."""
     folded = name.casefold()
     found = (entry for entry in NOT_OFFERED if entry.kind == kind and folded in entry.names.casefold().split())
     return next((entry.reason for entry in found), "")

@@ -1,1 +1,1 @@
-"""Defines the values for votes, witnesses and members of the cluster database."""
+"""Values for votes, witnesses and etcd members."""

@@ -11,28 +11,26 @@ from typing import Final, Literal
 from quorate.model.base import Value
 
 QuorumModel = Literal["node_majority", "node_and_disk_majority", "disk_only", "light_witness"]
-"""The quorum models. With `light_witness`, two nodes vote, and the record of the light witness says which of them may
-go on alone."""
+"""The quorum models. With `light_witness`, two nodes vote, and the witness record says which may continue alone."""
 StorageKind = Literal["", "directory", "block_device", "witness", "share", "s3", "azure"]
 """The kinds of quorum storage. `witness` is a witness host, which always runs the member of the quorum resource.
 `share`, `s3` and `azure` contain the record of a light witness."""
 
 LIGHT_KINDS: Final = frozenset[StorageKind]({"share", "s3", "azure"})
 MEMBER_MODELS: Final = frozenset[QuorumModel]({"node_and_disk_majority", "disk_only"})
-"""The models in which the quorum resource has a member of the cluster database."""
+"""The models in which the quorum resource has an etcd member."""
 
 QUORUM_VOTER: Final = 0
 """The number of the quorum resource among the voters. Nodes have the numbers from 1."""
 
 MEMBER_NAME: Final = "quorum"
-"""The name of the quorum resource's member in the cluster database."""
+"""Name of the quorum resource's etcd member."""
 
 
 class QuorumSpec(Value, frozen=True, kw_only=True):
-    """The quorum configuration, which decides which part of the cluster may go on.
+    """The quorum configuration, which determines which partition of the cluster may continue.
 
-    `model`, `kind` and `path` are the settings of an administrator. The other fields show how far the cluster has
-    applied these settings.
+    An administrator sets `model`, `kind` and `path`. The other fields show how far the cluster has applied them.
     """
 
     model: QuorumModel = "node_majority"
@@ -41,18 +39,18 @@ class QuorumSpec(Value, frozen=True, kw_only=True):
     """The path of the quorum storage or of the light witness's record, the same for every node. For a witness host,
     `address:port`."""
     profile: str = "default"
-    """The profile of the cluster when the storage was set. The claim of a storage keeps these timings: two nodes with
-    different ones could both run its member, and they cannot ask the database."""
+    """The cluster's profile when the storage was configured. Claims keep these timings: two nodes with different
+    ones could both run the member, and they cannot consult the store."""
     votes: int = 0
     """The number of votes of the quorum resource."""
     vote_pending: bool = False
     """True while it is unknown if the quorum resource votes already. During this time, every majority must be valid
     with and without this vote (rule 4)."""
     member: str = ""
-    """The id of the quorum resource's member, in hexadecimal. The folder with the data of the member has the same name.
-    Empty if there is no member."""
+    """Hex ID of the quorum resource's etcd member, which is also the name of its data directory. Empty if there is
+    none."""
     dynamic_votes: bool = True
-    """If true, lost nodes lose their votes when the cluster can survive more further failures without these votes."""
+    """If true, lost nodes lose their votes when that lets the cluster survive more failures."""
     lower_priority_node: int = 0
     """The node that gets no vote if the number of voters is even and there is no quorum resource. 0 means no such
     node."""
@@ -66,7 +64,7 @@ class QuorumFact(Value, frozen=True, kw_only=True):
     runs: bool = False
     """True if the quorum resource's member runs on this node."""
     lacks_data: bool = False
-    """True if this node controls the storage, but the folder of the member is missing there."""
+    """True if this node controls the storage, but the member's data directory is missing there."""
     reached: bool = True
     """True if this node can reach the storage."""
     seen_holder: int = 0
@@ -78,8 +76,7 @@ class QuorumFact(Value, frozen=True, kw_only=True):
     """For a light witness: the id of this node's own member, in hexadecimal. The id is set after the member has applied
     its vote."""
     stopped_using_witness: bool = False
-    """True if this node has recorded on its disk that there is no light witness any more. The node then ignores the
-    former light witness."""
+    """True if this node has durably recorded that the light witness was removed, and now ignores it."""
     code: str = ""
     problem: str = ""
     """The reason why this node does not control the storage, if it should."""

@@ -1,13 +1,13 @@
-"""Reads the address of a light witness, and reports all problems in the address (design §3, decision 0036).
+"""Parse and validate the address of a light witness (design §3, decision 0036).
 
-The address is stored in the cluster database. Therefore it never contains credentials. These forms are valid:
+The address is stored in the cluster database, so it never contains credentials. The valid forms are:
 
-    share   /path/of/a/folder
+    share   /path/of/a/directory
     s3      s3://BUCKET[/PREFIX]?region=NAME[&endpoint=URL]
     azure   azure://CONTAINER[/PREFIX]?account=NAME[&endpoint=URL]
 
-Special characters are not decoded: a character that would need encoding is refused. Only this module completes the
-missing parts of an address. So the environment of a node cannot change which place an address means.
+There is no percent-decoding: characters that would need it are rejected. Only this module fills in defaults, so a
+node's environment cannot change what an address means.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ LightKind = Literal["share", "s3", "azure"]
 
 
 class ShareAddress(Value, frozen=True, kw_only=True, tag="share"):
-    """A folder on a share. The path is the same on every node."""
+    """A directory on a share. The path is the same on every node."""
 
     path: str
 
@@ -63,7 +63,7 @@ _LONGEST_PREFIX: Final = 512
 
 
 def read_light_address(kind: LightKind, text: str) -> LightAddress:
-    """Return the address in `text`. Raise Refused with all problems."""
+    """Parse a light witness address. Raise Refused with all problems."""
     match kind:
         case "share":
             return _share(text)

@@ -10,13 +10,13 @@ from typing import Final
 from quorate.model.base import Value
 
 BOTH: Final = 0
-"""The value of `holder` if either node may go on alone."""
+"""The value of `holder` if either node may continue alone."""
 CLOSED: Final = -1
-"""The value of `holder` if no node may go on alone, because the light witness is being removed."""
+"""The value of `holder` if no node may continue alone, because the light witness is being removed."""
 
 
 MAX_RECORD_BYTES: Final = 1 << 16
-"""The largest record that is read. Nodes write only smaller records, but a share or bucket can contain any file."""
+"""Maximum record size that is read. Nodes write smaller ones, but a share or bucket can contain anything."""
 
 
 class LightRecord(Value, frozen=True, kw_only=True):
@@ -28,7 +28,7 @@ class LightRecord(Value, frozen=True, kw_only=True):
     cluster: str
     generation: int
     holder: int
-    """The number of the only node that may go on alone, or BOTH or CLOSED."""
+    """The number of the only node that may continue alone, or BOTH or CLOSED."""
     claim: str
 
 

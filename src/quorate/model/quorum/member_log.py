@@ -1,7 +1,6 @@
-"""Compares positions of a node's member in the log of the cluster database.
+"""The Raft log position of a node's etcd member, which reveals a disk that was rolled back.
 
-The position shows if the disk of the node was replaced by an older copy. This module uses only the standard library,
-because the sentinel loads it.
+Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -10,13 +9,13 @@ from typing import NamedTuple
 
 
 class MemberLog(NamedTuple):
-    """The log on a member's disk.
+    """The position of the log on a member's disk.
 
-    The log only grows. If the log is shorter than before, the disk was restored from a copy or a snapshot.
+    The log only grows. If it is shorter than before, the disk was restored from a backup or snapshot.
     """
 
     member: str
-    """The id of the member in the cluster database. A member that was rebuilt has a new id."""
+    """The etcd member ID. A rebuilt member has a new one."""
     last_entry: int
 
     def is_older_than(self, other: MemberLog) -> bool:

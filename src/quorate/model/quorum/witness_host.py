@@ -41,11 +41,7 @@ class WitnessedNode(Value, frozen=True, kw_only=True):
 
 
 class WitnessAnswer(Value, frozen=True, kw_only=True):
-    """The answer to a new witness host.
-
-    The answer contains a certificate for the key of the witness host, but no secret of the cluster. Certificates are in
-    PEM.
-    """
+    """The response to a new witness host: its certificate and the CA in PEM, but no secret of the cluster."""
 
     cluster_id: str
     cluster_name: str
@@ -72,14 +68,11 @@ class EnrolledWitness(Value, frozen=True, kw_only=True):
 
 
 class WitnessKeysRequest(Value, frozen=True, kw_only=True):
-    """The request of a witness host for a certificate with the present keys.
-
-    The request is signed with the host's own key.
-    """
+    """A witness host's request for a certificate under the current keys, signed with its own key."""
 
     certificate_request: str
     key_progress: KeyFact
-    """The progress of the witness host in the replacement of the shared keys."""
+    """The witness host's progress in the rotation of the shared keys."""
 
 
 class WitnessKeys(Value, frozen=True, kw_only=True):
@@ -89,7 +82,7 @@ class WitnessKeys(Value, frozen=True, kw_only=True):
     certificate: str
     authorities: str
     under_way: bool
-    """True if the keys are being replaced at present. The witness host must then ask again soon."""
+    """True while a key rotation is in progress. The witness host must then poll again soon."""
 
 
 class WitnessRecord(Value, frozen=True, kw_only=True):
@@ -108,23 +101,22 @@ class WitnessRecord(Value, frozen=True, kw_only=True):
 
 
 class WitnessLog(Value, frozen=True, kw_only=True):
-    """How far the log of the database member of a witness host goes.
+    """The log position of a witness host's etcd member.
 
-    The witness host reports this to the nodes. Each node answers with the newest position that it knows of the same
-    member.
+    The witness host reports it to the nodes. Each responds with the newest position that it knows for that member.
     """
 
     member: str
-    """The id of the database member, in hexadecimal."""
+    """The etcd member ID, in hex."""
     last_entry: int
     in_use: bool = False
     """True if the member runs with this log. Only then do the nodes remember the position."""
 
 
 class WitnessStatus(Value, frozen=True, kw_only=True):
-    """The answer that a node gets from a witness host on which no member of the cluster database runs."""
+    """The response of a witness host on which no etcd member runs."""
 
     witness: str
     """`waiting`: no member runs yet. `lacks data`: the member ran here before, but newer data of it are lost."""
     members: tuple[str, ...] | None = None
-    """With `lacks data`: the ids of the members that are meant, in hexadecimal. None if an earlier release answers."""
+    """With `lacks data`: the hex IDs of the affected members. None from an older release."""

@@ -22,7 +22,7 @@ _REFUSED: Final = {
 }
 """Why an agent cannot be a resource, by its name. Several providers have shipped some of these agents."""
 _WORK_ALONE: Final = frozenset({"db2", "mpathpersist", "mysql", "pgsql", "redis", "sg_persist"})
-"""The agents that can manage a primary with its replicas, but also work with a single copy."""
+"""Promotable agents that also work as a single instance."""
 
 
 def is_agent(type_name: str) -> bool:
@@ -31,9 +31,10 @@ def is_agent(type_name: str) -> bool:
 
 
 def agent_refusal(name: str, actions: Collection[str] = ()) -> str:
-    """Return why an agent cannot be a resource, as the end of a sentence about the agent. Return "" if it can.
+    """Return why an agent cannot be a resource, as the end of a sentence about it, or "".
 
-    `name` is the name without the provider. An agent with the `actions` promote and notify talks to its other copies.
+    `name` excludes the provider. An agent whose `actions` include promote and notify coordinates with its other
+    instances.
     """
     has_replicas = "promote" in actions and "notify" in actions and name not in _WORK_ALONE
     return _REFUSED.get(name, _REPLICATES if has_replicas else "")

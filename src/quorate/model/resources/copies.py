@@ -1,7 +1,7 @@
-"""Make an ordinary group of each copy of a group (decision 0259).
+"""Expand each instance of a cloned group into an ordinary group (decision 0259).
 
-The database stores a group with copies once. A copy belongs to one node and never moves. Its id is that of the group
-with the number of the node, `ID@2`, and so are the ids of its resources. People call it `proxy@node2`.
+The store has a cloned group only once. An instance belongs to one node and never moves. Its ID, like those of its
+resources, has the node number appended: `ID@2`. Users call it `proxy@node2`.
 """
 
 from __future__ import annotations
@@ -12,38 +12,38 @@ from quorate.model.base import replace
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 AT: Final = "@"
-"""Stands between a group and the node of its copy. No name and no stored id has this sign."""
+"""Separates a group from the node of its instance. No name or stored ID contains it."""
 
 T = TypeVar("T")
 
 
 def copy_id(stored: str, node: int) -> str:
-    """Return the id that a group or resource has in the copy on this node."""
+    """Return the ID of a group or resource in the instance on this node."""
     return f"{stored}{AT}{node}"
 
 
 def stored_id(own: str) -> str:
-    """Return the id under which the database stores the specification and the intent of a group or resource."""
+    """Strip the instance suffix from an ID, giving the ID under which the spec and intent are stored."""
     return own.partition(AT)[0]
 
 
 def copy_node(own: str) -> int:
-    """Return the node of the copy to which a group or resource belongs; 0 if it belongs to no copy."""
+    """Return the node number in an instance's ID, or 0 if the ID is not that of an instance."""
     return int(own.partition(AT)[2] or 0)
 
 
 def group_of_copy(spec: GroupSpec, node: int, node_name: str) -> GroupSpec:
-    """Return the specification of the copy of a group on one node."""
+    """Return the spec of a cloned group's instance on one node."""
     return replace(spec, id=copy_id(spec.id, node), name=f"{spec.name}{AT}{node_name}", copies=1)
 
 
 def may_be_copied(spec: ResourceSpec) -> bool:
-    """Return True if the resource may run on several nodes at once. Checkpoints have one writer."""
+    """Return True if the resource may be cloned. Checkpoints rule that out, because they have one writer."""
     return spec.can_have_copies and not spec.checkpoints
 
 
 def resource_of_copy(spec: ResourceSpec, node: int) -> ResourceSpec:
-    """Return the specification that a resource has in the copy on one node."""
+    """Return the spec of a resource in the instance on one node."""
     return replace(
         spec,
         id=copy_id(spec.id, node),
@@ -54,7 +54,7 @@ def resource_of_copy(spec: ResourceSpec, node: int) -> ResourceSpec:
 
 
 def intent_of_copy(intent: GroupIntent, node: int) -> GroupIntent:
-    """Return the intent of the copy on one node. Failures, restarts and maintenances of resources are for one copy."""
+    """Return the intent of the instance on one node. Resource failures, restarts and maintenance are per instance."""
 
     def of_copy(table: dict[str, T]) -> dict[str, T]:
         return {resource: entry for resource, entry in table.items() if copy_node(resource) == node}

@@ -1,4 +1,4 @@
-"""Defines the long jobs that people ask of a database on one node: backups, restores, and questions about them."""
+"""Long-running jobs on a PostgreSQL database on one node: backups, restores and related queries."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ DATABASE_TYPE: Final = "postgresql"
 DATA_FOLDER: Final = "/var/lib/postgresql/quorate"
 NO_BACKUPS: Final = "this database has no backups; set its property backup_options"
 JOB_VERB: Final = "job"
-"""The operation of this type that takes a `DatabaseJobRequest`, and answers with a `DatabaseJob`."""
+"""The type's operation that takes a `DatabaseJobRequest` and returns a `DatabaseJob`."""
 BACKUP_RECORD: Final = "postgresql-backups"
 """The stored value that makes a resource the writer of its repository. A restore of the cluster leaves it out."""
 
 
 class RestoreTarget(Value, frozen=True, kw_only=True):
-    """Says where a restore ends. Without a time and a name, it ends with the archive."""
+    """The recovery target of a restore. Without a time or a name, recovery runs to the end of the archive."""
 
     time_s: float = 0.0
     """The wall time after which no commit is restored, in seconds."""
@@ -36,11 +36,11 @@ class RestoreTarget(Value, frozen=True, kw_only=True):
 
 
 class DatabaseJobRequest(Value, frozen=True, kw_only=True):
-    """Asks a node to begin a job. The same request again only returns the state of this job."""
+    """Requests a job on a node. Idempotent: repeating it only returns the job's state."""
 
     group: str
     id: str
-    """A random word that the client chooses for the job."""
+    """A random ID that the client chooses for the job."""
     action: Literal["list", "backup", "plan", "restore", "inspect", "archive", "verify", "take"]
     """`archive` archives all commits, `verify` tries a restore, and `take` makes the resource the repository's writer.
 
@@ -49,18 +49,19 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     is_full: bool = False
     """For `backup`: copy all files, also those that an earlier backup has."""
     target: RestoreTarget = RestoreTarget()
-    """For `restore`, which makes a new folder and changes no other. `plan` only checks it, and names its backup."""
+    """For `restore`, which creates a new directory and changes no other. `plan` only validates it, and names its
+    backup."""
     folder: str = ""
-    """For `inspect`, which checks if the data in this folder can be adopted. Empty: the data folder."""
+    """For `inspect`, which checks whether the data in this directory can be adopted. Empty: the data directory."""
     will_adopt: bool = False
-    """For `plan`, `restore` and `inspect`: also check that the new folder can replace the data folder."""
+    """For `plan`, `restore` and `inspect`: also check that the new directory can replace the data directory."""
     must_reach: int | None = None
     """For `restore`: `reached` of an `archive` job. Without it, only the primary's node archives its commits first."""
     own_data: str = ""
     own_timeline: int = 0
     """The system identifier and the timeline of the replicas. The node fills in both."""
     other_folders: tuple[str, ...] = ()
-    """The data folders of the other databases on this node. The node fills them in."""
+    """The data directories of the other databases on this node. The node fills them in."""
 
 
 class DatabaseBackup(Value, frozen=True, kw_only=True):
@@ -101,12 +102,12 @@ class DatabaseJob(Value, frozen=True, kw_only=True):
     archived_s: float = 0.0
     """The wall time up to which `archive` or `verify` has all commits. For `plan`: when WAL was last archived."""
     reached: int = 0
-    """The place in the WAL up to which `archive` has archived. 0 if no primary writes to the repository."""
+    """The WAL position (LSN) up to which `archive` has archived. 0 if no primary writes to the repository."""
     is_former_database: bool = False
     """For `plan`: the backup is from before a major upgrade, so its archive does not lead to the newest commits."""
     warnings: tuple[str, ...] = ()
 
 
 def with_group(text: str, group: str) -> str:
-    """Complete the commands that a resource proposes. It does not know the name of its group."""
+    """Fill the group name into the commands that a resource suggests, because it does not know that name."""
     return text.replace(" GROUP`", f" {shlex.quote(group)}`")

@@ -1,12 +1,11 @@
-"""Reads and writes dependency expressions (behaviours 03 §3.2).
+"""Parse and format dependency expressions (behaviours 03 §3.2).
 
-A dependency expression says which resources must be online before another one.
+An expression says which resources must be online before another one. It consists of parts joined by `and` or a comma.
+Each part is one resource, or alternatives in parentheses: `(a or b) and c`. Without `and`, the parentheses are
+optional. Keywords are case-insensitive. A name with spaces, or one like `or`, needs brackets: `[web site]`.
 
-An expression consists of parts that are joined by `and`. Each part is one resource, or alternatives in parentheses:
-`(a or b) and c`. A comma means `and`. A name needs brackets if it has spaces or is a word such as `or`: `[web site]`.
-In Python, an expression is a tuple of parts, and each part is a tuple of alternatives. `AND`
-means the same as `and`. If there is no `and`, the parentheses can be left out. The text is read once, and every error
-is reported with its position.
+In Python, an expression is a tuple of parts, each a tuple of alternatives. The parser makes one pass, and reports every
+error with its position.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from quorate.model.resources.properties import MAX_FORM_CHARACTERS
 Expression = tuple[tuple[str, ...], ...]
 
 RESOURCE: Final = "a name"
-"""The words with which an error message says that a resource is expected."""
+"""How error messages refer to an expected resource name."""
 
 _TOKEN: Final = re.compile(r"\[[^\[\]]*\]|[(),]|[^\s\[\](),]+|\S")
 _WORDS: Final = frozenset({"and", "or", "(", ")", ",", "]", ""})
@@ -72,7 +71,7 @@ class _Reader:
         return self.at < len(self.tokens) and (_is_name(word := self.tokens[self.at][0]) or word == "(")
 
     def _skip_parenthesis(self) -> None:
-        """Continue after the parenthesis with the error, so that one error is reported only once."""
+        """Skip past the closing parenthesis, so that one error is reported only once."""
         while self.at < len(self.tokens) and self.tokens[self.at - 1][0] != ")":
             self.at += 1
 
@@ -122,7 +121,7 @@ class _Reader:
 
 
 def format_dependency(expression: Expression, name_of: Callable[[str], str] = str) -> str:
-    """Return the text of an expression, as people write it."""
+    """Format an expression in the syntax that users write."""
     parts = []
     for part in expression:
         names = [f"[{name_of(entry)}]" for entry in part]

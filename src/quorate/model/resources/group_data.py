@@ -15,10 +15,10 @@ from quorate.model.records import Snapshot
 MAX_KEYS: Final = 100
 MAX_VALUE_BYTES: Final = 16_384
 MAX_GROUP_BYTES: Final = 65_536
-"""The largest size of all names and values of one group together."""
+"""Maximum total size of one group's names and values."""
 MAX_ATTRIBUTES: Final = 500
 MAX_ATTRIBUTE_BYTES: Final = 1_000
-"""The largest size of the name and of the value of a node attribute."""
+"""Maximum size of a node attribute's name, and of its value."""
 REMEMBERED_WRITES: Final = 16
 
 
@@ -45,13 +45,10 @@ class GroupData(Value, frozen=True, kw_only=True):
     """The node attributes, each with a key that names the node, the lifetime and the attribute."""
     version: int = 0
     writes: dict[str, int] = {}
-    """The newest writes, each with its version, by the id of the request.
-
-    A request that is sent again after a lost answer is found here, and is not carried out twice.
-    """
+    """The version of each recent write, by request ID. It makes a retry after a lost response idempotent."""
 
 
 def group_data_in(snapshot: Snapshot, key: str) -> GroupData:
-    """Return the record with this database key, or an empty one if there is none. Raises Damaged."""
+    """Decode the record at this store key, or return an empty one if there is none. Raises Damaged."""
     item = snapshot.get(key)
     return decode(item.value, GroupData, key) if item is not None else GroupData()

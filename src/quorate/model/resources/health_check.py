@@ -22,7 +22,7 @@ _LABEL: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 
 
 class HttpCheck(LocalValue):
-    """The check succeeds if the answer to a GET request has a status from 200 to 399."""
+    """Passes if a GET request returns a status from 200 to 399."""
 
     url: str
 
@@ -35,7 +35,7 @@ class TcpCheck(LocalValue):
 
 
 class CommandCheck(LocalValue):
-    """The check succeeds if a command ends with the exit status 0."""
+    """Passes if a command exits with status 0."""
 
     arguments: tuple[str, ...]
 
@@ -49,17 +49,17 @@ class CheckResult(Value, frozen=True, kw_only=True):
     check_id: str
     """Identifies the settings of the check to which this result belongs (`probation.check_id_of`)."""
     state: Literal["passing", "failing", "failed"]
-    """*failing*: the check has not passed yet, but time or tries are left. *failed*: none are left."""
+    """*failing*: the check has not passed yet, but time or attempts remain. *failed*: none remain."""
     problem: str = ""
-    """Why the last try has failed. Empty if the check is passing."""
+    """Why the last attempt failed. Empty if the check is passing."""
     has_passed: bool = False
     """True if a check has passed since the resource came online, so that its start is over."""
 
 
 def read_health_check(text: str) -> HealthCheck | None:
-    """Return the health check that a text describes. Return None if the text has a wrong form.
+    """Parse a health check. Return None if it is invalid.
 
-    Right forms are `http://ADDRESS:PORT/PATH`, `https://…`, `tcp://ADDRESS:PORT` and `command:/PATH ARGUMENTS`.
+    Valid forms are `http://ADDRESS:PORT/PATH`, `https://…`, `tcp://ADDRESS:PORT` and `command:/PATH ARGUMENTS`.
     """
     if text.startswith(COMMAND_PREFIX):
         try:

@@ -29,7 +29,7 @@ class JobRun(Value, frozen=True, kw_only=True):
     ended_s: float = 0.0
     """0 while the run has not ended."""
     result: str = ""
-    """How the program ended. Empty if nobody knows, because the node was lost or the resource was stopped."""
+    """How the program exited. Empty if unknown, because the node was lost or the resource was stopped."""
     succeeded: bool = False
 
 

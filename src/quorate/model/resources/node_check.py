@@ -1,4 +1,4 @@
-"""Defines what a resource type answers if it is asked whether a node could run a resource that does not exist yet."""
+"""Preflight checks: whether a node could run a resource that does not exist yet."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PATIENT_LIMIT_S: Final = 8.0
 
 
 class NodeCheck(Value, frozen=True, kw_only=True):
-    """One thing that a resource needs, and if the node has it."""
+    """One requirement of a resource, and whether the node meets it."""
 
     code: str
     """A word in snake_case that never changes its meaning, such as `program_installed`."""
@@ -33,7 +33,7 @@ class NodeCheck(Value, frozen=True, kw_only=True):
     property: str = ""
     """The property that names what the resource needs. `type` means the resource type itself."""
     if_different: str = ""
-    """If this is not empty, `words` must be the same on all nodes. It then says what helps if they are not."""
+    """If not empty, `words` must be the same on all nodes, and this is the remedy if they differ."""
     is_shared: bool = False
     """True if the check is about something that all nodes share, such as a network.
 
@@ -42,20 +42,20 @@ class NodeCheck(Value, frozen=True, kw_only=True):
 
 
 class NodeAnswer(Value, frozen=True, kw_only=True):
-    """The checks of one node, or why this node cannot use the resource type."""
+    """One node's preflight results, or why it cannot use the resource type."""
 
     checks: tuple[NodeCheck, ...] = ()
     unusable: str = ""
 
 
 class NodeQuestion(Value, frozen=True, kw_only=True):
-    """The question to one node if it could run a resource of this type with these properties."""
+    """A preflight request: could this node run a resource of this type with these properties?"""
 
     type: str
     name: str = ""
     node: str = ""
-    """The name of the node that answers. This node sets it."""
+    """The name of the responding node, which fills it in."""
     properties: dict[str, PropertyValue] = {}
     """All properties with their defaults, except secret ones."""
     is_patient: bool = False
-    """True if a change depends on the answer, so that a busy node may take `PATIENT_LIMIT_S` for it."""
+    """True if a change depends on the result, so that a busy node may take `PATIENT_LIMIT_S`."""

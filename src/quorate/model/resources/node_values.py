@@ -1,7 +1,7 @@
-"""Handles node values: the values that a private property has on single nodes, such as `network@n2` (decision 0255).
+"""Node values: per-node overrides of private properties, such as `network@n2` (decision 0255).
 
-They stand among the other properties of a resource. People name the node. The cluster database has its number instead,
-so that a node can be renamed.
+They are stored among a resource's other properties. Users give the node's name, but the store has its number, so that a
+node can be renamed.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ def property_of(key: str) -> str:
 
 
 def node_of(key: str) -> str:
-    """Return `n2` for `network@n2`, and an empty text for `network`."""
+    """Return `n2` for `network@n2`, and "" for `network`."""
     return key.partition(AT)[2]
 
 
 def general_values(values: Mapping[str, V]) -> dict[str, V]:
-    """Return the values for the nodes that have no values of their own."""
+    """Return the values without per-node overrides."""
     return {key: value for key, value in values.items() if AT not in key}
 
 
@@ -35,7 +35,7 @@ def values_on(values: Mapping[str, V], node: str) -> dict[str, V]:
 
 
 def with_nodes(values: Mapping[str, V], translate: Callable[[str], str | None]) -> dict[str, V]:
-    """Return the values with another word for each node. If `translate` returns None, the value is left out."""
+    """Return the values with the node in each key translated. Drop those for which `translate` returns None."""
     made = general_values(values)
     for key, value in values.items():
         if AT in key and (node := translate(node_of(key))) is not None:

@@ -8,25 +8,25 @@ import enum
 class PathUse(enum.Enum):
     """Who uses the path in a property, and how.
 
-    An ordinary user of a node may own a folder of the path, and can put a link there at any moment. The cluster warns
+    An unprivileged user may own a directory in the path, and can put a symlink there at any time. The cluster warns
     about an unsafe path when the property is set.
     """
 
     USER_ONLY = "user_only"
     """Only programs with the rights of the resource's user use the path. Nothing is refused."""
     PROGRAM = "program"
-    """The path or command is started with `context.processes`. A program is refused if it runs as root, and others can
-    change it or a folder above it."""
+    """The path or command is started with `context.processes`. A program is refused if it runs as root, and others
+    can change it or a parent directory."""
     ROOT_OBEYS = "root_obeys"
-    """Root executes the file, or does what the file says. The host calls neither `prepare` nor `online` if others can
-    change the file or a folder above it."""
+    """Root executes the file, or acts on its content. The host calls neither `prepare` nor `online` if others can
+    change the file or a parent directory."""
     ROOT_PASSES_ON = "root_passes_on"
-    """Root opens the path and follows links, or passes it to a program that runs as root. The resource does not
-    start if another user can change a folder above the path. Files inside may belong to anybody."""
+    """Root opens the path and follows symlinks, or passes it to a program that runs as root. The resource does not
+    start if another user can change a parent directory. Files inside may belong to anybody."""
     ROOT_OPENS = "root_opens"
-    """Root reads or writes there, but follows no link of an ordinary user. `context.mounts` opens devices in this way.
-    Python's `open` does not: for it, declare ROOT_PASSES_ON."""
+    """Root reads or writes there, but follows no symlink of an unprivileged user. `context.mounts` opens devices
+    this way. Python's `open` does not: for it, declare ROOT_PASSES_ON."""
     ROOT_MOUNTS_ON = "root_mounts_on"
-    """`context.mounts` mounts a file system on the folder. It refuses links of ordinary users."""
+    """`context.mounts` mounts a file system on the directory. It refuses symlinks of unprivileged users."""
     NOT_ON_NODE = "not_on_node"
     """The path is in a container, or on another machine."""

@@ -1,8 +1,8 @@
-"""Identifies the settings with which a resource has passed its probation (decision 0091).
+"""Digests of the settings with which a resource has passed its probation (decision 0091).
 
-A resource must have been online with its present configuration before its failure may move other resources. This module
-calculates the digest of these settings. The facts in `model.resources.workload` contain the digests with which a
-resource was online. A health check has a probation of its own (decision 0214).
+A resource's failure may move other resources only after it has been online with its current configuration. The status
+records in `model.resources.workload` list the digests with which it was online. A health check has its own probation
+(decision 0214).
 """
 
 from __future__ import annotations

@@ -12,7 +12,6 @@ ProofLevel = Literal["lease", "watchdog", "fenced"]
 PROOF_LEVELS: Final[tuple[ProofLevel, ...]] = ("lease", "watchdog", "fenced")
 """The levels of proof, the weakest first.
 
-- *lease*: the lease of the lost node is certainly over.
+- *lease*: the lease of the lost node has certainly expired.
 - *watchdog*: in addition, the watchdog has reset the machine.
-- *fenced*: a fence agent, an operator or the node itself confirmed that nothing runs on the lost node.
-"""
+- *fenced*: a fence agent, an operator or the node itself confirmed that nothing runs on the lost node."""

@@ -17,13 +17,13 @@ from quorate.model.resources.health_check import read_health_check
 from quorate.model.resources.path_use import PathUse
 
 MAX_FORM_CHARACTERS: Final = 32_768
-"""The longest value that is parsed. An environment is not parsed, and can contain certificates."""
+"""Maximum length of a value that is parsed. Environments are exempt: they are not parsed, and can hold certificates."""
 
 _WORD: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 _DNS_LABEL: Final = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?")
 _DISK_TAG: Final = re.compile(r"(UUID|LABEL)=[^\"'\n]+")
 _NETWORK_SOURCE: Final = re.compile(r"[^\s/:]+:\S*")
-"""SERVER:/FOLDER, where the server can be an IPv6 address in brackets, or a user and a server: USER@SERVER:/FOLDER."""
+"""SERVER:/DIRECTORY or USER@SERVER:/DIRECTORY. The server can be an IPv6 address in brackets."""
 _PLAIN_PATH: Final = re.compile(r"(/[\w.+@=,-]+( +[\w.+@=,-]+)*)+")
 _RESERVED_SHARES: Final = frozenset({"global", "homes", "printers"})
 """Names that have a meaning of their own in the configuration of Samba."""
@@ -73,7 +73,7 @@ class PropertyForm(enum.Enum):
     WORD = "word"
     """A name without spaces, commas or equals signs."""
     QUANTITY = "quantity"
-    """NAME=NUMBER, with a whole number of at least 0. Every name may occur only once."""
+    """NAME=NUMBER, with a non-negative integer. Each name may occur only once."""
     VOLUME = "volume"
     """SOURCE:PLACE or SOURCE:PLACE:OPTIONS. The source is an absolute path of the node, or the name of a volume."""
     BASE64 = "base64"
@@ -89,7 +89,7 @@ PATH_FORMS: Final = frozenset(
 
 
 class TakesEffect(enum.Enum):
-    """When a changed property takes effect. For NEXT_ONLINE, WSFC answers with status 5024."""
+    """When a changed property takes effect. For NEXT_ONLINE, WSFC returns status 5024."""
 
     AT_ONCE = "at_once"
     NEXT_ONLINE = "next_online"
@@ -98,9 +98,9 @@ class TakesEffect(enum.Enum):
 class PropertyDefinition(Value, frozen=True, kw_only=True):
     """The definition of one private property.
 
-    `words` describes the property for people. `unit` is empty if there is no unit. `minimum` and `maximum` limit
-    numbers, and `choices` limits strings. `default` is used if the property is neither required nor given. `example`
-    appears in the error message if a required property is missing.
+    `words` is its description for users. `unit` is empty if there is no unit. `minimum` and `maximum` limit numbers,
+    and `choices` limits strings. `default` is used if the property is neither required nor given. `example` appears in
+    the error message if a required property is missing.
     """
 
     name: str
@@ -122,8 +122,8 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     secret: bool = False
     """If true, the value is stored encrypted and never shown. The resource type reads it only with `Context.secret`."""
     may_be_secret: bool = False
-    """If true, an administrator can make the value secret for one resource. So the type must ask `Context.secret`
-    first, and use `Context.properties` if the answer is None."""
+    """If true, an administrator can make the value secret for one resource. So the type must call `Context.secret`
+    first, and fall back to `Context.properties` if that returns None."""
     exclusive: bool = False
     """If true, only one resource of this type should have a certain value, for example an address. For a second
     resource with the same value, the cluster shows a warning, or an error in the same group. In a type of the class
@@ -132,21 +132,21 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     """The name of another property, and some of its values. With any other value, this property is refused, and is not
     required."""
     same_on_all_nodes: bool = False
-    """If true, no node can have a value of its own (`NAME@NODE`). This is always so for secret and exclusive values,
-    for folders with data, and in types that have replicas, try values, or are of the class STORAGE."""
+    """If true, the property allows no per-node value (`NAME@NODE`). This always applies to secret and exclusive
+    values, to data directories, and to types that have replicas, try values, or are of the class STORAGE."""
     names_own_disk: bool = False
     """If true, each node has its own disk for this value, so a node can always have a value of its own."""
     holds_data: bool = False
-    """If true, the value is a folder with the data of the resource. The cluster warns before its disk is full."""
+    """If true, the value is a directory with the resource's data. The cluster warns before its disk is full."""
     reserved_names: tuple[str, ...] = ()
     """Names that entries of the form NAME=value must not have, because the type sets them itself. Write them in lower
     case, and with _ instead of -."""
     named_numbers: tuple[tuple[int, str], ...] = ()
-    """Numbers that people write and read as words, such as `never`."""
+    """Numbers that users write and read as keywords, such as `never`."""
 
 
 def read_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
-    """Return the number that a text such as `5s`, `2GiB` or `never` means. Return any other value unchanged."""
+    """Parse a string such as `5s`, `2GiB` or `never` into a number. Return any other value unchanged."""
     if not isinstance(value, str) or definition.kind not in {PropertyKind.INTEGER, PropertyKind.NUMBER}:
         return value
     if len(value) > MAX_FORM_CHARACTERS:
@@ -160,7 +160,7 @@ def read_value(definition: PropertyDefinition, value: PropertyValue) -> Property
 
 
 def with_unit(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
-    """Return a number as its word, or with the unit that suits it. Return any other value unchanged."""
+    """Format a number as its keyword, or with a suitable unit. Return any other value unchanged."""
     if isinstance(value, bool) or not isinstance(value, int | float):
         return value
     named = (name for number, name in definition.named_numbers if number == value)
@@ -257,7 +257,7 @@ def _is_of_kind(kind: PropertyKind, value: PropertyValue) -> bool:
 
 
 def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: str) -> list[Problem]:
-    """Return a problem if a value has not the form of its definition. An empty optional string is always right."""
+    """Validate a value against the form of its definition. An empty optional string is always valid."""
     name, form = definition.name, definition.form
     texts = [str(item) for item in value] if isinstance(value, list) else [str(value)]
     if any("\0" in text for text in texts):

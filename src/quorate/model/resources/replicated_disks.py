@@ -1,4 +1,4 @@
-"""Name the devices that Replicated Disks offer (decision 0267)."""
+"""Device paths and ports of Replicated Disks (decision 0267)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Define what the database stores about a replicated resource: one primary, and replicas that stand by on other nodes.
+"""The stored records of a replicated resource: one primary, and standby replicas on other nodes.
 
-The rules that use these records are in `core.replication`.
+The rules that use them are in `core.replication`.
 """
 
 from __future__ import annotations
@@ -11,17 +11,15 @@ from quorate.model.amounts import size_text
 from quorate.model.base import Value
 
 Position = tuple[int, ...]
-"""The place of the newest change that a replica has on its disk. A later place has more changes.
+"""The position of the newest change on a replica's disk. A greater position has more changes.
 
-The first number is the generation: every new primary gets a higher one, and writes it with its changes. A former
-primary can have written more than its successor, but nobody may rely on that. The other numbers are those of the type,
-for example (3, 67199776). Without changes: ().
-"""
+The first number is the generation: every new primary gets a higher one, and writes it with its changes. A previous
+primary can have written more than its successor, but nobody may rely on that. The other numbers are specific to the
+type, as in (3, 67199776). Without changes: ()."""
 
 
 AGENT_TYPES: Final = "ocf-replicated:"
-"""The beginning of the names of types whose replicas an OCF agent runs. Nobody knows which changes these replicas have.
-"""
+"""Name prefix of types whose replicas an OCF agent runs. The positions of these replicas are unknown."""
 
 
 ReplicaRole = Literal[
@@ -30,28 +28,26 @@ ReplicaRole = Literal[
 """The role of a replica:
 
 - *primary*: clients use it.
-- *complete*: it follows the primary, which relies on it.
-- *asynchronous*: it follows the primary, but the administrator has chosen that no commit waits for it.
-- *catching_up*: it has a whole copy, but the primary does not rely on it yet.
-- *stalled*: it has a whole copy, but makes no progress, although the primary runs.
-- *incomplete*: it has no whole copy. It gets one as soon as there is a primary.
-- *answered* and *silent*: the cluster is choosing a primary, and asks the replicas what they have.
-- *node_down*: its node is not up.
-"""
+- *complete*: it is in sync with the primary, which relies on it.
+- *asynchronous*: it follows the primary, but by configuration no commit waits for it.
+- *catching_up*: it has a full data set, but the primary does not rely on it yet.
+- *stalled*: it has a full data set, but makes no progress although the primary runs.
+- *incomplete*: it has no full data set, and is rebuilt as soon as there is a primary.
+- *answered* and *silent*: the cluster is choosing a primary, and the replica has or has not reported its position.
+- *node_down*: its node is not up."""
 
 
 AcceptableLoss = Literal["none", "any"]
-"""What may be lost without the decision of a person, if replicas are missing.
+"""What may be lost without an administrator's decision, if replicas are missing.
 
 - *none*: no acknowledged change.
-- *any*: the changes that only missing replicas have.
-"""
+- *any*: the changes that only missing replicas have."""
 
 
 class Setting(Value, frozen=True, kw_only=True):
-    """Which replicas must have a change before the primary acknowledges it: at least `copies` of `members`.
+    """The commit quorum: the primary acknowledges a change once `copies` of `members` have it.
 
-    Without copies, the primary acknowledges changes that only it has. With too few members, it acknowledges none.
+    With 0, it acknowledges changes that only it has. With too few members, it acknowledges none.
     """
 
     members: tuple[int, ...] = ()
@@ -69,29 +65,28 @@ class DurabilityRecord(Value, frozen=True, kw_only=True):
 
 
 class Adoption(Value, frozen=True, kw_only=True):
-    """The decision of a person that the data on one node replace all others, for example after a restore."""
+    """An administrator's decision that the data on one node replace all others, as after a restore."""
 
     node: int
     folder: str = ""
-    """Where these data are. Empty if they are in the place of the replica already."""
+    """The directory of these data. Empty if they are already in the replica's location."""
 
 
 class ReplicationRecord(Value, frozen=True, kw_only=True):
-    """What the cluster knows for certain about the copies of one replicated resource."""
+    """What the cluster knows for certain about the replicas of one replicated resource."""
 
     data: str = ""
     """The identity of the data. Empty: no data were created yet."""
     durability: tuple[DurabilityRecord, ...] = ()
     """All records that still hold, the newest last. The setting in force is always that of one of them."""
     generation: int = 0
-    """The highest generation that a primary has got."""
+    """The highest generation given to a primary."""
     incomplete: tuple[int, ...] = ()
-    """The nodes whose replicas may not have a whole copy, because they get a new one. No durability record names them.
-    """
+    """Nodes whose replicas may be incomplete because they are being rebuilt. No durability record names them."""
     adoption: Adoption | None = None
-    """The decision that its node has not carried out yet (`core.replication.adoption`)."""
+    """The adoption that its node has not executed yet (`core.replication.adoption`)."""
     given_up: tuple[str, ...] = ()
-    """The identities that the data had before such decisions, the newest first. New copies may replace these data."""
+    """The data identities from before adoptions, the newest first. A rebuild may overwrite such data."""
 
     def relies_on(self, node: int) -> bool:
         """Return True if a durability record names the replica of this node."""
@@ -99,7 +94,7 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
 
 
 class AcceptedLoss(Value, frozen=True, kw_only=True):
-    """The decision of a person to go on without missing replicas, although acknowledged changes may be lost."""
+    """An administrator's decision to continue without missing replicas, at the risk of losing commits."""
 
     number: int
     """The decision holds only for the assignment with this number."""
@@ -108,7 +103,7 @@ class AcceptedLoss(Value, frozen=True, kw_only=True):
 
 
 class ReplicaRequest(Value, frozen=True, kw_only=True):
-    """The request of a person to restart one replica, or to give it a new copy."""
+    """An administrator's request to restart or rebuild one replica."""
 
     id: str
     number: int
@@ -131,7 +126,7 @@ class Lag(Value, frozen=True, kw_only=True):
 
     @property
     def text(self) -> str:
-        """Return the lag for people, such as `12 MiB, 3 s`."""
+        """Format the lag, such as `12 MiB, 3 s`."""
         return size_text(self.size_bytes) + (f", {self.age_s} s" if self.age_s else "")
 
 
@@ -139,22 +134,22 @@ class BackupTimes(Value, frozen=True, kw_only=True):
     """The wall times of the backups of a database, in seconds. 0 means never."""
 
     backup_s: float = 0.0
-    """When the newest backup has ended."""
+    """When the newest backup finished."""
     verified_s: float = 0.0
     """The moment to which the last successful verification has restored the database."""
 
 
 class ReplicaDetails(Value, frozen=True, kw_only=True):
-    """What people want to know about a replica. The safety of the data does not depend on it."""
+    """Informational details about a replica. Data safety does not depend on them."""
 
     stall: str = ""
     """Why the replica has made no progress for some time, although it should follow a primary. Empty if it has."""
     pending: tuple[str, ...] = ()
     """The names of the changed settings that the replica uses only after a restart."""
     start_fault: str = ""
-    """Why the last start has used former settings. Empty if it has used the present ones."""
+    """Why the last start used the previous settings. Empty if it used the current ones."""
     progress: str = ""
-    """How far a new copy is, such as `42 % of 12 GiB`. Empty if none is being made."""
+    """Progress of a base backup or full resync, such as `42 % of 12 GiB`. Empty if none is running."""
     lags: dict[str, Lag] = {}
     """The lag of each replica that has followed this primary, by the name of its node."""
     backups: BackupTimes | None = None
@@ -165,7 +160,7 @@ class ReplicaDetails(Value, frozen=True, kw_only=True):
 
 NO_DETAILS: Final = ReplicaDetails()
 DETAIL_TEXTS: Final = ("stall", "progress", "start_fault", "backup_problem")
-"""The details that can quote a program."""
+"""The fields of `ReplicaDetails` that can contain program output."""
 
 
 class ReplicaFact(Value, frozen=True, kw_only=True):
@@ -178,32 +173,32 @@ class ReplicaFact(Value, frozen=True, kw_only=True):
     """The identity of the data that the replica has."""
     position: Position = ()
     highest: Position = ()
-    """The highest position that this replica has ever reported. If it has less now, its disk was put back."""
+    """The highest position that this replica has ever reported. If it is lower now, its disk was rolled back."""
     complete: bool = False
-    """True if the replica has a whole copy. False while it is being rebuilt."""
+    """True if the replica has a full data set. False while it is being rebuilt."""
     has_data: bool = False
-    """True if the node has any data in the place of the replica, also such that the cluster did not create."""
+    """True if the replica's location has any data, even data that the cluster did not create."""
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
     problem: str = ""
-    """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
+    """A problem that has persisted for some seconds, such as a failing step. Empty if there is none."""
     details: ReplicaDetails = NO_DETAILS
     request: str = ""
-    """The id of the last `ReplicaRequest` for which the replica has restarted, fails to, or has begun a new copy."""
+    """ID of the last `ReplicaRequest` for which the replica has restarted, failed to restart, or begun a rebuild."""
     fits: bool = True
-    """False if the primary cannot continue the data of this replica."""
+    """False if this replica's data have diverged, so that the primary cannot continue from them."""
     followers: tuple[int, ...] = ()
     """The nodes whose replicas follow this primary without a backlog."""
 
     def needs_copy(self, data: str) -> bool:
-        """Return True if the replica can follow a primary with these data only after it has got a new copy."""
+        """Return True if the replica must be rebuilt before it can follow a primary with these data."""
         return not (self.complete and self.data == data and self.fits)
 
     @property
     def counts(self) -> bool:
-        """Return True if the choice of a primary can use the position of this replica."""
+        """Return True if this replica's position can be used in choosing a primary."""
         return self.complete and self.is_exact and self.position >= self.highest
 
     def is_intact(self, data: str) -> bool:
-        """Return True if the replica has a whole copy of these data, and is not known to have lost changes."""
+        """Return True if the replica has a full set of these data, and is not known to have lost changes."""
         return self.complete and self.data == data and (not self.is_exact or self.position >= self.highest)

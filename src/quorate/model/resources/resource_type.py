@@ -27,20 +27,19 @@ from quorate.model.resources.properties import (
 )
 
 NEVER_MS: Final = 0xFFFFFFFF
-"""The value of a timeout that never ends: all 32 bits are 1 (behaviours 04 §1.1)."""
+"""The value for an infinite timeout: all 32 bits set (behaviours 04 §1.1)."""
 
 MOST_NODES: Final = 64
-"""A request with values for more nodes than a cluster can have is not checked value by value."""
+"""The maximum cluster size. A request with values for more nodes is rejected without checking each value."""
 
 
 ENDED_BY_KERNEL: Final = frozenset({"process", "address", "unit"})
-"""The kinds of resource handles that the kernel ends in time, even if no process of Quorate works. The time for ending
-resources is G (decision 0021, design §2). The kernel ends units only together with systemd or one process of Quorate
-(decision 0162)."""
+"""Handle kinds that the kernel removes within the stop timeout G, even if no Quorate process works (decision 0021,
+design §2). For units it needs systemd or one Quorate process (decision 0162)."""
 
 
 DISK_KINDS: Final = frozenset({"file_system", "replicated_disk"})
-"""The kinds of resource handles that the sentinel ends, but for which the kernel has no time limit."""
+"""Handle kinds that the sentinel releases, but for which the kernel guarantees no deadline."""
 
 HANDLE_KINDS: Final = ENDED_BY_KERNEL | DISK_KINDS | {"unknown"}
 """Everything that `Manifest.handle_kinds` can contain. *unknown* stands for all changes that only the type can undo."""
@@ -87,9 +86,9 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     If `stop_failure_endangers_data` is true and the resource cannot be stopped, the group must not start elsewhere
     without proof. `handle_kinds` lists what the type uses on its node: `process`, `address`, `unit`, `file_system`, and
-    `unknown` for changes that only its own code can undo, such as routes or files in /etc. The kernel alone can end
-    only processes and addresses within G, the time for ending resources. All other kinds require proof by watchdog,
-    reservation or fencing (design §4).
+    `unknown` for changes that only its own code can undo, such as routes or files in /etc. The kernel alone can remove
+    only processes and addresses within G, the time allowed for stopping resources. All other kinds require proof by
+    watchdog, reservation or fencing (design §4).
     """
 
     name: str
@@ -102,11 +101,11 @@ class Manifest(Value, frozen=True, kw_only=True):
     required_dependencies: tuple[RequiredDependency, ...] = ()
     stop_failure_endangers_data: bool = False
     can_adopt: bool = False
-    """True if the type can take over a program that already runs. The program then ends when the lease of its node
-    ends, as if the type had started it."""
+    """True if the type can adopt a program that already runs. The program is then killed when its node's lease
+    expires, as if the type had started it."""
     watches_itself: bool = False
-    """True if the type itself reports a possible failure at once (`Context.suspect_failure`, `report_failure`). WSFC
-    uses an event handle for such reports. Resources of such a type get no looks-alive checks (behaviours 04 §7)."""
+    """True if the type itself reports a possible failure immediately (`Context.suspect_failure`, `report_failure`),
+    like an event handle in WSFC. Its resources get no looks-alive checks (behaviours 04 §7)."""
     restarts_after_embedded_failure: bool = True
     """False if a failure inside a resource must never stop it. Then `embedded_failure_action` cannot be *recover*."""
     tries_values: bool = False
@@ -115,16 +114,17 @@ class Manifest(Value, frozen=True, kw_only=True):
     can_be_maintained: bool = True
     """True if failed health checks may be ignored during maintenance (behaviours 03 §14.2)."""
     can_be_suspended: bool = False
-    """True if the programs of a resource, and the code of its type, may be frozen and go on later. A node without a
-    lease then freezes them instead of killing them. Frozen programs keep their locks on other machines."""
+    """True if a resource's programs, and the code of its type, may be frozen and resumed. A node without a lease
+    then freezes them instead of killing them. Frozen programs keep their locks on other machines."""
     can_have_copies: bool = False
-    """True if a resource may be in a group with copies, so that it runs on several nodes at once."""
+    """True if a resource may be in a cloned group, so that it runs on several nodes concurrently."""
     copies_require: tuple[tuple[str, tuple[str, ...]], ...] = ()
-    """Properties, each with the values of which it must have one if the resource is in a group with copies."""
+    """The values that properties must have in a cloned group: each property with its allowed values."""
     is_replicated: bool = False
     """True if replicas of the resource stand by on the other possible owners (`sdk.replicated_type`)."""
     is_pair: bool = False
-    """True if a resource has exactly two replicas, of which either can go on alone. Its `possible_owners` name them."""
+    """True if a resource has exactly two replicas, either of which can continue alone. Its `possible_owners` name
+    them."""
     keeps_acknowledged_changes: bool = True
     """False if a primary acknowledges changes before a replica has them. Then a failover can lose changes, and the
     administrator must allow that with `acceptable_loss`."""
@@ -145,12 +145,12 @@ class Manifest(Value, frozen=True, kw_only=True):
     @property
     def required_proof(self) -> ProofLevel:
         """Return the weakest proof with which a resource may start elsewhere after its node was lost (design §4)."""
-        harmless = ENDED_BY_KERNEL | {"replicated_disk"}  # its former primary can acknowledge no write (decision 0267)
+        harmless = ENDED_BY_KERNEL | {"replicated_disk"}  # the old primary can acknowledge no write (decision 0267)
         return "lease" if harmless.issuperset(self.handle_kinds) else "watchdog"
 
     @property
     def must_not_run_twice(self) -> bool:
-        """Return True if a resource can run outside the cluster, and a second copy would endanger its data."""
+        """Return True if a resource can run outside the cluster, and a second instance would endanger its data."""
         return self.can_adopt and self.stop_failure_endangers_data
 
     @property
@@ -159,7 +159,7 @@ class Manifest(Value, frozen=True, kw_only=True):
         return not (ENDED_BY_KERNEL | DISK_KINDS).issuperset(self.handle_kinds)
 
     def allows_copies(self, properties: Mapping[str, PropertyValue]) -> bool:
-        """Return True if a resource with these properties may run on several nodes at once."""
+        """Return True if a resource with these properties may be in a cloned group."""
         values = {one.name: properties.get(one.name, one.default) for one in self.properties}
         differing = {name.partition("@")[0] for name in properties if "@" in name}
         fits = all(values.get(name) in choices and name not in differing for name, choices in self.copies_require)
@@ -179,7 +179,7 @@ class Manifest(Value, frozen=True, kw_only=True):
         )
 
     def find(self, given_name: str) -> PropertyDefinition | None:
-        """Return the property with this name or WSFC name. Upper and lower case are equal."""
+        """Find a property by its name or WSFC name, ignoring case."""
         folded = given_name.casefold()
         for definition in self.properties:
             if folded in (definition.name.casefold(), definition.reference_alias.casefold()) and folded:
@@ -187,12 +187,12 @@ class Manifest(Value, frozen=True, kw_only=True):
         return None
 
     def key_of(self, given_key: str) -> str:
-        """Return the key under which a value is kept: `network@n2` for `Network@n2`. An unknown name stays."""
+        """Return the canonical key of a value: `network@n2` for `Network@n2`. An unknown name is unchanged."""
         name, at, node = given_key.partition(AT)
         return f"{found.name}{at}{node}" if (found := self.find(name)) is not None else given_key
 
     def why_same_everywhere(self, definition: PropertyDefinition) -> str:
-        """Return why no node can have its own value of a property, or an empty text if it can."""
+        """Return why a property allows no per-node values, or "" if it does."""
         if definition.secret:
             return "it is secret"
         if definition.names_own_disk:
@@ -207,19 +207,19 @@ class Manifest(Value, frozen=True, kw_only=True):
 
 
 class Objection(Value, frozen=True, kw_only=True):
-    """What a type itself has against the properties of a resource, although its manifest allows them."""
+    """A type's own reason to reject a resource's properties, although its manifest allows them."""
 
     reason: str
     everywhere: bool
-    """True if the properties are wrong on every node. False if only this node cannot run the resource."""
+    """True if the properties are invalid on every node. False if only this node cannot run the resource."""
     only_needs_proof: bool = False
     """True if the resource can run, and `reason` only says why its group requires a stronger proof."""
 
 
 def read_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return private properties that people have typed, such as `5s` or `192.0.2.10/24`, as the type expects them.
+    """Parse user input for private properties, such as `5s` or `192.0.2.10/24`, into the type's values.
 
-    A value that cannot be read stays as it is, so that `check_properties` reports it.
+    An unparsable value is left unchanged, so that `check_properties` reports it.
     """
     known = {name: definition for name in given if (definition := manifest.find(property_of(name))) is not None}
     values = {**given, **{name: read_value(definition, given[name]) for name, definition in known.items()}}
@@ -243,8 +243,8 @@ def check_properties(
 ) -> tuple[Problem, ...]:
     """Return all problems with the given private properties.
 
-    `sealed` contains the names of the secret properties that are set. Their values are not read here. `common` has
-    the names of the common properties, which a misspelt name can also mean.
+    `sealed` names the secret properties that are set, whose values are not read here. `common` names the common
+    properties, which are also suggested for a misspelled name.
     """
     kind = manifest.name
     nodes = min(len({node_of(key) for key in given}), MOST_NODES + 1)
@@ -325,7 +325,7 @@ def _unused_problems(
 
 
 def _example(definition: PropertyDefinition) -> str:
-    """Return how people give a value. The command line refuses secret values themselves."""
+    """Return an example of how to set a property. The CLI does not accept secrets as arguments."""
     if definition.secret:
         return f"--secret-file {definition.name}=FILE"
     return definition.example or f"{definition.name}=VALUE"
@@ -346,9 +346,9 @@ def given_value(manifest: Manifest, given: Mapping[str, PropertyValue], name: st
 def complete_properties(
     manifest: Manifest, given: Mapping[str, PropertyValue], sealed: Collection[str] = ()
 ) -> dict[str, PropertyValue]:
-    """Return the given values under the names of Quorate, and the defaults of all other properties.
+    """Return the given values under their canonical names, with defaults for all other properties.
 
-    Secret properties are left out, and node values stay. Raise Refused with all problems.
+    Secret properties are omitted, and node values are kept. Raise Refused with all problems.
     """
     problems = check_properties(manifest, given, sealed=sealed)
     if has_errors(problems):
@@ -364,7 +364,7 @@ def complete_properties(
 
 
 def secret_values(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return the secret values among the given ones, under the names of Quorate. None deletes a secret."""
+    """Return the given secret values under their canonical names. None deletes a secret."""
     found = ((manifest.find(name), value) for name, value in given.items())
     return {definition.name: value for definition, value in found if definition is not None and definition.secret}
 

@@ -1,4 +1,4 @@
-"""Finds the addresses of a subnet that no machine can have."""
+"""Detect the reserved addresses of a subnet."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ import ipaddress
 
 
 def reserved_as(address: str, subnet: str) -> str:
-    """Return what an address is reserved for, such as `the broadcast address of 192.0.2.0/24`, or an empty text.
+    """Return what an address is reserved as, such as `the broadcast address of 192.0.2.0/24`, or "".
 
-    `subnet` is any address of the subnet, with a prefix length or a mask. A wrong subnet reserves nothing.
+    `subnet` is any address in the subnet, with a prefix length or mask. An invalid subnet reserves nothing.
     """
     try:
         own, network = ipaddress.ip_address(address), ipaddress.ip_network(subnet, strict=False)

@@ -1,12 +1,12 @@
-"""Decide what the cluster must do to run a systemd unit on one node only (decision 0207).
+"""Classify a systemd unit by what the cluster must do to run it on one node only (decision 0207).
 
-A unit can be more than its control group. So each unit has one of three forms:
+A unit's effects can reach beyond its cgroup, so there are three cases:
 
-- The kernel ends the unit with its control group.
-- Only the stop commands of the unit undo what it has done. Its group requires the proof `watchdog`.
+- Killing its cgroup stops the unit.
+- Only its stop commands undo its effects. Its group requires the proof `watchdog`.
 - The unit is refused, because the cluster could not stop it.
 
-The input is what `systemctl show` prints (org.freedesktop.systemd1(5)).
+The input is the output of `systemctl show` (org.freedesktop.systemd1(5)).
 """
 
 from __future__ import annotations
@@ -36,30 +36,30 @@ PROPERTIES: Final = (
 """The properties that `form_of` reads."""
 
 _PROGRAM: Final = re.compile(r"(?:path=|\s-c\s|&&|\|\||[^\s];|\s(?:exec|env)\s|/env\s)\s*([^\s;]+)")
-"""A word in the place of a program, also within the command of a shell."""
+"""Matches a word in command position, also inside a shell command."""
 _NOTHING: Final = frozenset({"true", "echo", ":"})
 _STARTERS: Final = frozenset(
     {"docker", "docker-compose", "podman", "podman-compose", "nerdctl", "ctr", "lxc", "lxc-start", "incus"}
     | {"machinectl", "virsh", "systemd-run", "runuser"}
 )
-"""Programs whose containers, machines or processes run outside of the control group of their caller."""
+"""Programs whose containers, VMs or processes run outside their caller's cgroup."""
 _ENGINES: Final = frozenset({"docker.service", "docker.socket", "containerd.service", "podman.socket"})
 _CHANGERS: Final = frozenset(
     {"ifconfig", "ifup", "wg-quick", "iptables", "ip6tables", "nft", "ipvsadm"}
     | {"mount", "umount", "exportfs", "cryptsetup", "vgchange", "lvchange", "drbdadm", "zpool"}
 )
-"""Programs whose changes of the machine outlive all processes."""
+"""Programs whose changes to the machine outlive all processes."""
 _IP_CHANGE: Final = re.compile(r"\bip\s[^;|&]*\b(add|del|delete|replace|set|flush)\b")
-"""A call of `ip` that changes something. Many units only wait with it for an address."""
+"""Matches an `ip` call that changes something. Many units only use it to wait for an address."""
 _UNIT_START: Final = re.compile(r"\b(systemctl|service|invoke-rc\.d)\s[^;|&]*\b(re)?start\b")
 _AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.target", "sysinit.target"})
 
 
 class UnitForm(LocalValue, kw_only=True):
-    """What belongs to a unit, and how it ends. The texts continue a sentence that begins with the name of the unit."""
+    """A unit's member units, and how it must be stopped. The texts continue a sentence after the unit's name."""
 
     refusal: str = ""
-    """Why the unit can be no resource, and what to use instead."""
+    """Why the unit cannot be a resource, and what to use instead."""
     fault: str = ""
     """Why this machine cannot start the unit now, although it has the unit."""
     needs_stop: str = ""
@@ -77,7 +77,7 @@ def related_units(settings: Settings) -> frozenset[str]:
 
 
 def form_of(unit: str, known: Mapping[str, Settings]) -> UnitForm:
-    """Return the form of a unit. `known` has the settings of the unit, of its related units, and of theirs."""
+    """Classify a unit. `known` has the settings of the unit and, transitively, of its related units."""
     own = known[unit]
     if own["LoadState"] == "masked":
         return UnitForm(fault=f"is masked; to use it, run: systemctl unmask {unit}")
@@ -145,7 +145,7 @@ def _need_of_stop(own: Settings, parts: list[str]) -> str:
 
 
 def _parts(settings: Settings) -> set[str]:
-    """Return the companions of a unit, which stop with it. Units that it only needs, such as rpcbind, are none."""
+    """Return the units that stop together with a unit. Mere dependencies, such as rpcbind, do not count."""
     return _names(settings, "ConsistsOf") | (_names(settings, *_PULLED) & _names(settings, *_TIED))
 
 

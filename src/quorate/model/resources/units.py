@@ -1,8 +1,8 @@
-"""Defines systemd units that run as resources, and what each node reports about these units (decision 0162).
+"""systemd units that run as resources, and each node's status report about them (decision 0162).
 
-A resource of the type `systemd:nginx` runs the unit `nginx.service`. Many machines start such a unit at boot, or let
-people start it. So every node first takes control of the unit, and then reports that to the cluster. No group with a
-unit starts before all nodes that are up have reported this.
+A resource of the type `systemd:nginx` runs `nginx.service`. Such a unit is often enabled at boot, or can be started by
+hand. So every node first takes control of it, and reports that. No group with a unit starts before all nodes that are
+up have done so.
 """
 
 from __future__ import annotations
@@ -21,10 +21,9 @@ UnitState = Literal["missing", "controlled", "running", "uncontrolled"]
 """What a node reports about a unit.
 
 missing         this machine has no such unit, or cannot use it
-controlled      the unit starts only if the cluster starts it, and does not run outside of the cluster
-running         the unit starts only if the cluster starts it, but still runs since somebody else started it
-uncontrolled    the node could not take control of the unit, so systemd or people may start it
-"""
+controlled      only the cluster can start the unit, and it does not run outside the cluster
+running         only the cluster can start the unit, but it still runs from an earlier outside start
+uncontrolled    the node could not take control of the unit, so systemd or a user may start it"""
 
 
 class UnitsFact(Value, frozen=True, kw_only=True):
@@ -40,10 +39,7 @@ class UnitsFact(Value, frozen=True, kw_only=True):
 
 
 def is_needed_by_machine(unit: str) -> bool:
-    """Return True if the machine or the cluster itself needs the unit, so that it can be no resource.
-
-    A unit that is a resource runs on one node only.
-    """
+    """Return True if every machine needs the unit, so that it cannot be a resource, which runs on one node."""
     name = unit.removesuffix(SUFFIX)
     return name in _NEEDED or name.startswith(_NEEDED_BEGINNINGS)
 

@@ -16,7 +16,7 @@ class UnmanagedServer(Value, frozen=True, kw_only=True):
     """The name of the resource, for a node that cannot read the cluster database."""
     what: str
     command: str
-    """The command with which a person stops it."""
+    """The command with which an administrator can stop it."""
     is_rival: bool = True
     """False if it is a standby, or has another database. Then the resource may start on other nodes."""
     is_allowed: bool = False
@@ -29,7 +29,7 @@ class ServersFact(Value, frozen=True, kw_only=True):
     incarnation: str = ""
     running: dict[str, UnmanagedServer] = {}
     stopped: dict[str, UnmanagedServer] = {}
-    """The servers that this node has stopped a short time ago."""
+    """The servers that this node has recently stopped."""
     guarded: dict[str, str] = {}
     """The domain of each virtual machine that this node has looked for, and not found, since it should be online."""
     unchecked: tuple[str, ...] = ()

@@ -1,7 +1,7 @@
-"""Defines the specifications, intents, assignments and facts of groups and resources (design §5).
+"""Specs, intents, assignments and status records of groups and resources (design §5).
 
-`model.common_properties` describes the fields that people can set. `depends_on` contains parts that must all be met.
-Each part is a tuple of alternative resource ids (behaviours 03 §3.2).
+`model.common_properties` describes the settable fields. `depends_on` has parts that must all be met, each a tuple of
+alternative resource IDs (behaviours 03 §3.2).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ ResourceState = Literal[
 """The states of a resource, as resource types report them. *unable_to_stop* means that the resource could not be
 stopped, so parts of it can still run."""
 ShownResourceState = Literal["offline", "starting", "online", "stopping", "suspended", "failed", "unable_to_stop"]
-"""The states of a resource that people see (`shown_state`)."""
+"""The resource states that users see (`shown_state`)."""
 STOPPED_STATES: Final[frozenset[ResourceState]] = frozenset({"offline", "failed", "cannot_here", "cannot_anywhere"})
 """The states in which nothing of a resource runs."""
 FAILED_STATES: Final[frozenset[ResourceState]] = frozenset({"failed", "cannot_here", "cannot_anywhere"})
@@ -41,7 +41,7 @@ SeparationLevel = Literal["node", "fault_domain", "site"]
 
 
 MAX_STANDBYS: Final = 63
-"""The largest number of replicas beside the primary. With this number, every possible owner has a replica."""
+"""Maximum number of standby replicas. This value means one on every possible owner."""
 
 
 class ResourceSpec(Value, frozen=True, kw_only=True):
@@ -53,7 +53,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     group: str
     description: str = ""
     managed_by: str = ""
-    """The mark of the configuration file that has this object (decision 0191). Empty: no file has it."""
+    """The label of the configuration file that manages this object (decision 0191), or empty."""
     properties: dict[str, PropertyValue] = {}
     secrets: dict[str, Secret] = {}
     """The encrypted secret properties. They are never in `properties`."""
@@ -87,7 +87,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     separate_monitor: bool = False
     stop_failure_action: StopFailureAction = "end"
     checkpoints: tuple[Checkpoint, ...] = ()
-    """The files that travel with the resource."""
+    """The files that are replicated with the resource between nodes."""
     delete_requires_all_nodes: bool = False
     """True if the type requires that every node learns of the deletion. Therefore the resource can be deleted only if
     no node is down (behaviours 04 §13)."""
@@ -102,13 +102,14 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     keeps_acknowledged_changes: bool = True
     """False if the type acknowledges changes before a replica has them."""
     required_proof: ProofLevel = "lease"
-    """The proof that the type requires, because the kernel cannot end all its resource handles within G (design §4)."""
+    """The proof that the type requires, because the kernel cannot remove all its handles within the stop timeout G
+    (design §4)."""
     can_be_suspended: bool = False
     """True if the type allows that the resource is frozen while its node has no lease (design §4 rule 15)."""
     can_have_copies: bool = False
-    """True if the type allows that a resource with these properties runs on several nodes at once."""
+    """True if the type allows a resource with these properties in a cloned group."""
     tries_values: bool = False
-    """True if the nodes try new properties before these are stored."""
+    """True if the nodes validate new properties before they are stored."""
 
 
 class FailRequest(Value, frozen=True, kw_only=True):
@@ -118,7 +119,7 @@ class FailRequest(Value, frozen=True, kw_only=True):
     number: int
     author: str = ""
     is_restart: bool = False
-    """If true, the resource stops in the normal way and starts again. That is no failure."""
+    """If true, the resource is stopped gracefully and restarted, which does not count as a failure."""
 
 
 CORE_GROUP: Final = "636f7265-0000-4000-8000-000000000001"
@@ -128,7 +129,7 @@ CORE_ADDRESS: Final = "636f7265-0000-4000-8000-000000000002"
 
 
 ALL_COPIES: Final = 64
-"""The largest number of copies. With this number, every node of the largest cluster has a copy."""
+"""Maximum number of instances. This value means one on every node."""
 
 
 class GroupSpec(Value, frozen=True, kw_only=True):
@@ -138,12 +139,11 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     name: str
     description: str = ""
     managed_by: str = ""
-    """The mark of the configuration file that has this object (decision 0191). Empty: no file has it."""
+    """The label of the configuration file that manages this object (decision 0191), or empty."""
     preferred_owners: tuple[int, ...] = ()
     auto_failback_type: int = 0
     failover_threshold: int | None = None
-    """The number of failovers that are allowed within `failover_period_h`. None means the present number of nodes minus
-    1."""
+    """The number of failovers allowed within `failover_period_h`. None means the current number of nodes minus 1."""
     failover_period_h: int = 6
     failback_window_start: int = -1
     failback_window_end: int = -1
@@ -161,9 +161,9 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     reads_from: str = ""
     """The name of a group with replicas, from which the clients of this group read. Empty: none."""
     copies: int = 1
-    """On how many nodes the group runs at once (`model.resources.copies`)."""
+    """The number of instances: on how many nodes the group runs concurrently (`model.resources.copies`)."""
     needs_copy_of: tuple[str, ...] = ()
-    """The names of the groups of which a copy must work on the owner."""
+    """Names of the cloned groups that must have a working instance on the owner."""
     needs_checks: tuple[str, ...] = ()
     """The names of the checks that the owner should pass. They move the group, and never stop it."""
     needs_labels: tuple[str, ...] = ()
@@ -185,7 +185,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
 
     @property
     def has_copies(self) -> bool:
-        """Return True if only copies of this group run. The group itself then has no owner."""
+        """Return True for a cloned group. Only its instances run, and the group itself has no owner."""
         return self.copies > 1
 
     @property
@@ -208,7 +208,7 @@ class Move(Value, frozen=True, kw_only=True):
     cancels: bool = False
     """If true, this request cancels a move: the group stays on its owner, or returns to it."""
     starts: bool = False
-    """If true, somebody only asked to bring the group online, and its owner could not run it."""
+    """If true, the user only requested a start, and the owner could not run the group."""
 
     @property
     def is_decided_at_once(self) -> bool:
@@ -223,7 +223,7 @@ class GroupSetSpec(Value, frozen=True, kw_only=True):
     name: str
     description: str = ""
     managed_by: str = ""
-    """The mark of the configuration file that has this object (decision 0191). Empty: no file has it."""
+    """The label of the configuration file that manages this object (decision 0191), or empty."""
     groups: tuple[str, ...] = ()
     is_global: bool = False
     startup_setting: int = 1
@@ -241,7 +241,7 @@ class GroupIntent(Value, frozen=True, kw_only=True):
     own_states: dict[str, bool] = {}
     """The desired states of single resources, by id. Any other resource has the desired state of the group."""
     stopped_on: tuple[int, ...] = ()
-    """The nodes on which no copy of the group should run."""
+    """The nodes on which no instance of the group should run."""
     move: Move | None = None
     clear_failures: int = 0
     """This number rises when an administrator brings the group online or moves it. Earlier failures are then not
@@ -257,7 +257,7 @@ class GroupIntent(Value, frozen=True, kw_only=True):
     ignore_start_order: bool = False
     """If true, the newest request to bring the group online does not wait for dependencies or the start order."""
     accepted_loss: AcceptedLoss | None = None
-    """The newest decision to go on without missing replicas."""
+    """The latest decision to continue without missing replicas."""
     replica_requests: dict[int, ReplicaRequest] = {}
     """The newest request to restart or rebuild a replica, by node."""
 
@@ -272,9 +272,9 @@ class Reason(Value, frozen=True, kw_only=True):
 
 
 class Assignment(Value, frozen=True, kw_only=True):
-    """The decision which node owns a group, and if the group may run there.
+    """The coordinator's decision on which node owns a group, and whether the group may run there.
 
-    `number` rises with every change of the assignment, and is its fencing token.
+    `number` increases with every change, and is the fencing token.
     """
 
     group: str
@@ -295,19 +295,17 @@ class Assignment(Value, frozen=True, kw_only=True):
     """The failovers that only searched for a node that can start the group. They count until the group works."""
     clear_failures: int = 0
     at_s: float = 0.0
-    """The coordinator's wall time, in seconds. This time is used for delays and shown to people, but never used for
-    authority."""
+    """The coordinator's wall time, in seconds. It is used for delays and for display, never for authority."""
     drained_from: int = 0
     former: int = 0
     returns_to: int = 0
-    """The node to which the group returns if it does not come online on `owner`. The request for the move asked for
-    this return."""
+    """The node to which the group returns if it does not come online on `owner`, as the move requested."""
     no_failback_to: tuple[Reason, ...] = ()
     """The nodes to which the group does not fail back, each with its incarnation. The group was moved away by hand, or
     failed there (behaviours 03 §9)."""
     operation: str = ""
-    """The id of the change or of the failure because of which this assignment was made. All log lines about the group
-    have this id, on all nodes. No decision uses it."""
+    """ID of the change or failure that caused this assignment. It correlates the group's log lines across nodes, and
+    no decision uses it."""
 
     @property
     def is_moving(self) -> bool:
@@ -322,26 +320,26 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """
 
     embedded: str = ""
-    """A description of the failure inside the resource, while the resource runs on. Empty if there is none."""
+    """Describes a failure inside the resource while it keeps running. Empty if there is none."""
     locked: str = ""
     """The reason why the resource must not be brought online, taken offline or moved. Empty if it is not locked."""
     network_failure: bool = False
     """True if the resource failed because its network failed."""
     transient_failure: bool = False
-    """True if a client has made the resource fail. Its restart does not count."""
+    """True if a client caused the failure. The restart then does not count."""
     found: str = ""
     """Parts of the resource that already ran before the cluster brought it online, so that the cluster did not start
     them."""
     maintained: bool = False
     """True if the resource is in maintenance, so that its failed health checks are ignored."""
     check: CheckResult | None = None
-    """The result of the additional health check; None without a check, and before its first try has ended."""
+    """The result of the additional health check. None without a check, or before its first attempt finishes."""
     waits_for_network: bool = False
     """True while an address of the resource is missing, and is expected back (decision 0217)."""
     disk_hangs: bool = False
     """True if the resource cannot stop, because its disk hangs."""
     waiting_properties: tuple[str, ...] = ()
-    """The changed properties that the resource, which is online, uses only after its next start."""
+    """Changed properties that take effect only when the online resource is next started."""
 
 
 NO_FLAGS: Final = ResourceFlags()
@@ -369,11 +367,11 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     is_spare: bool = False
     """True if the resource cannot run on this node, and the group uses an alternative. The group counts as online."""
     withdrawn: Reason | None = None
-    """Why a copy keeps this resource offline, so that other copies get the traffic."""
+    """Why an instance keeps this resource offline, so that other instances get the traffic."""
     last_failure: str = ""
     failed_at_s: float = 0.0
     fail_request: str = ""
-    """The id of the newest request to fail the resource that was carried out."""
+    """ID of the last executed request to fail the resource."""
     flags: ResourceFlags = NO_FLAGS
     proven_digests: tuple[str, ...] = ()
     """Digests of the type and private properties with which the resource was online on any node, the newest first
@@ -383,7 +381,7 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     proven_checks: tuple[str, ...] = ()
     """The health checks that have passed on any node, each with the digest of the group, the newest first."""
     check_is_proven: bool = False
-    """True if the present health check is among `proven_checks`, so that its failure is a failure of the resource."""
+    """True if the current health check is in `proven_checks`, so that its failure fails the resource."""
     start_ms: int = 0
     """How long the last start of the resource took, on any node. 0: not known."""
     stop_ms: int = 0
@@ -407,7 +405,7 @@ class ResourceFact(Value, frozen=True, kw_only=True):
 
     @property
     def working_state(self) -> ResourceState:
-        """The state for people: a resource that awaits its health check is still starting."""
+        """The state shown to users: a resource that awaits its health check is still starting."""
         return "starting" if self.awaits_check else self.state
 
 
@@ -419,8 +417,8 @@ class GroupFact(Value, frozen=True, kw_only=True):
     number: int
     resources: dict[str, ResourceFact] = {}
     stopped: bool = False
-    """True if the owner has carried out the order to stop. Everything of the group has ended, and nothing of it starts
-    again with this assignment."""
+    """True if the owner has executed the stop order. Nothing of the group runs, or starts again under this
+    assignment."""
     gives_up: Reason | None = None
     """The reason why the owner cannot keep the group. The coordinator should then move it to another node."""
     is_first_start: bool = False
@@ -433,7 +431,7 @@ class GroupFact(Value, frozen=True, kw_only=True):
 
 
 def shown_state(state: ResourceState) -> ShownResourceState:
-    """Return the state of a resource as people see it: two states are only reports of resource types (03 §1)."""
+    """Map a resource state to the one that users see. Two states are internal to resource types (03 §1)."""
     if state == "cannot_here":
         return "offline"
     if state == "cannot_anywhere":
