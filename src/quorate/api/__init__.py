@@ -1,1 +1,1 @@
-"""The REST API: its table of routes, its handlers, and its server for mutual TLS and a Unix socket."""
+"""The REST API: route table, handlers, and the server for mutual TLS and the Unix socket."""

@@ -1,4 +1,4 @@
-"""The REST application: it reads requests, checks roles, and turns errors into `{"problems": [...]}`."""
+"""The REST application: parses requests, checks roles, and turns errors into `{"problems": [...]}`."""
 
 from __future__ import annotations
 
@@ -68,21 +68,21 @@ from quorate.wire.request_body import receive_body
 log = logging.getLogger("quorate.api")
 
 ASK_LIMIT_S: Final = 2.0
-"""The longest wait for one node's part of an answer, in seconds."""
+"""Timeout for one node's part of a response, in seconds."""
 
 IF_PREVIEW_LIMIT_S: Final = 15.0
-"""The longest wait of a change for a worker. Clients give up after 20 s, and do not expect the change later."""
+"""How long a change may wait for a worker. Clients time out after 20 s and do not expect the change after that."""
 
 MAX_SIMULTANEOUS_JOINS: Final = 4
 REFUSED_JOIN_PAUSE_S: Final = 0.1
-"""The pause after a refused join, in seconds. With this pause and MAX_SIMULTANEOUS_JOINS, at most 40 wrong tokens are
-looked up in a second. The answer to a valid token is not delayed."""
+"""Delay after a rejected join, in seconds. With MAX_SIMULTANEOUS_JOINS, it limits lookups of invalid tokens to 40
+per second. A valid token is not delayed."""
 
 MAX_URL_BYTES: Final = 16 << 10
-"""For path and query together. The longest reason needs 12,000 bytes if it is percent-encoded."""
+"""Maximum size of path plus query. The longest reason takes 12,000 bytes when percent-encoded."""
 
 MAX_LOGGED_CHARACTERS: Final = 400
-"""The largest number of characters that one refused request writes into the log."""
+"""Maximum length of the log line for a rejected request."""
 
 _NOT_STORED: Final = {"cache-control": "no-store"}
 
@@ -108,12 +108,12 @@ def build_app(context: EventContext, forwarder: Forwarder) -> Starlette:
     routes.append(starlette_route("POST", SIGN_IN_PATH, _sign_in_endpoint(sign_ins), Role.NOBODY))
     routes.append(starlette_route("DELETE", SIGN_IN_PATH, _sign_out_endpoint(sign_ins)))
     app = Starlette(routes=routes, exception_handlers={HTTPException: _no_route})
-    app.router.redirect_slashes = False  # a redirection would be an answer without a list of problems
+    app.router.redirect_slashes = False  # a redirect would be a response without a problem list
     return app
 
 
 def caller_of(request: Request) -> Caller:
-    """Return the caller of a request, whom the server has identified when the connection was made."""
+    """Return the caller that the server authenticated when the connection was opened."""
     caller = request.scope.get("state", {}).get("caller", UNKNOWN_CALLER)
     return caller if isinstance(caller, Caller) else UNKNOWN_CALLER
 
@@ -123,8 +123,8 @@ def _make_endpoint(
 ) -> Endpoint:
     async def endpoint(request: Request) -> Response:
         caller = caller_of(request)
-        # Any node can answer a preview, because it changes nothing. A preview is not forwarded, so that no other node
-        # carries it out by mistake.
+        # Any node can serve a preview, because it changes nothing. Previews are never forwarded, so that no other node
+        # executes one by mistake.
         is_preview = "preview" in route.query and read_flag(request.query_params.get("preview"), "preview")
         require_role(caller, route.preview_role if is_preview else route.role)
         departure: Departure = request.state.departure
@@ -132,7 +132,7 @@ def _make_endpoint(
             departure.allow()
         check_query(request.query_params, route.query)
         if route.needs_database and context.view.cluster is None:
-            raise not_formed(context)  # an empty answer would mean that the cluster has no objects
+            raise not_formed(context)  # an empty response would mean that the cluster has no objects
         text_width = _text_width(context, route, request)
         data = await _receive_body(request, route.body_limit(caller.role))
         if data:  # a caller can hold back the bodies of many requests, and then send them together
@@ -142,14 +142,13 @@ def _make_endpoint(
         limited, ask = context_for(caller, context), _make_ask(forwarder, caller)
         demands_preview = bool(request.query_params.get("if_preview")) and not is_preview
         if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
-            if demands_preview:  # the node that stops does not know what the caller has seen
+            if demands_preview:  # the target node does not know which preview the caller saw
                 await _demand_preview(route, Call(limited, caller, request.path_params, {}, NoInput(), ask), request)
                 demands_preview = False
             forwarded = await _forward_to_node(context, forwarder, request, route, data, caller)
             if forwarded is not None:
                 return forwarded
-        # A thread reads and writes large bodies, because the event loop must not stop: a service without progress is
-        # killed.
+        # Decode and encode large bodies in a thread. The event loop must not block: a stalled daemon is killed.
         large = route.max_body_bytes > MAX_BODY_BYTES
         if large:
             body = await in_thread(read_body, data, route.input_type, is_large=True)
@@ -160,7 +159,7 @@ def _make_endpoint(
             call = replace(call, on_made=departure.allow)  # the rest of the request only waits
 
         async def handler(call: Call[Any]) -> Value:
-            if demands_preview and call.made is None:  # a change that was made already is not judged again
+            if demands_preview and call.made is None:  # a committed change is not checked again
                 await _demand_preview(route, call, request)
             return await route.handler(call)
 
@@ -177,7 +176,7 @@ def _make_endpoint(
             text = await in_thread(text_of, answer, text_width)
             return _mark_outdated(context, PlainTextResponse(text, headers=_NOT_STORED))
         pending = isinstance(answer, ChangeResponse) and answer.outcome in {"accepted", "pending"} and answer.changed
-        large = large or isinstance(answer, PropertyList)  # it has megabytes in a large cluster
+        large = large or isinstance(answer, PropertyList)  # megabytes in a large cluster
         content = await in_thread(encode_all_fields, answer) if large else encode_all_fields(answer)
         return _mark_outdated(context, _json_response(content, 202 if pending else 200))
 
@@ -185,10 +184,10 @@ def _make_endpoint(
 
 
 def _text_width(context: EventContext, route: Route, request: Request) -> int | None:
-    """Return the width of the text that the caller asks for, or None for JSON. Raise Refused."""
+    """Return the text width in the Accept header, or None for JSON. May raise Refused."""
     text_width = None if route.changes else accepted_width(request.headers.get("accept", ""))
     if text_width is not None:
-        if route.runs_on_named_node:  # another node may answer, and it answers with JSON
+        if route.runs_on_named_node:  # the request may be forwarded, and the other node responds with JSON
             raise Refused([error("view_without_text", where="accept")])
         check_length(route.path, context.view, read_limit(request.query_params.get("limit")))
     return text_width
@@ -197,7 +196,7 @@ def _text_width(context: EventContext, route: Route, request: Request) -> int | 
 async def _respond_in_worker(
     context: EventContext, route: Route, request: Request, data: bytes, text_width: int | None
 ) -> Response:
-    """Let a worker answer the request. The service neither parses the body nor encodes the response."""
+    """Handle the request in a worker. The daemon neither parses the body nor encodes the response."""
     caller = caller_of(request)
     raw = RawRequest(ROUTES.index(route), caller, request.path_params, dict(request.query_params), data, text_width)
     content = await _worker_for(route, caller, context).run(respond, worker_context(context), raw)
@@ -207,7 +206,7 @@ async def _respond_in_worker(
 
 
 def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
-    """Keep slow jobs away from the previews, for which a change can wait."""
+    """Choose a worker so that slow jobs do not delay previews, which a change may be waiting for."""
     if route.path == FORECAST_PATH:
         return context.workers["forecast" if caller.role > Role.VIEWER else "viewer-forecast"]
     if route.path == COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
@@ -216,7 +215,7 @@ def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
 
 
 def _mark_outdated(context: EventContext, response: Response) -> Response:
-    """Add a header with the age of the node's data, if the database does not answer this node."""
+    """Add a header with the age of the cache if this node cannot reach the cluster database."""
     if (age_s := context.replica_age_s()) >= SILENT_S:
         response.headers["quorate-outdated-s"] = f"{age_s:.0f}"
     return response
@@ -224,9 +223,9 @@ def _mark_outdated(context: EventContext, response: Response) -> Response:
 
 @contextlib.asynccontextmanager
 async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semaphore) -> AsyncIterator[None]:
-    """Limit how many machines join at the same time, and pause after a refusal.
+    """Limit concurrent joins, and delay after a rejection.
 
-    Anybody can send a request to join, and each such request costs a read of the database.
+    Join requests need no authentication, and each one costs a read from the store.
     """
     if route.role or not route.changes:
         yield
@@ -242,7 +241,7 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
 
 
 async def _demand_preview(route: Route, call: Call[Any], request: Request) -> None:
-    """Raise Refused if the change would do something else than the preview that the caller has seen."""
+    """Raise Refused if the change no longer matches the preview that the caller saw."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except PreviewOnly as previewed:
@@ -257,7 +256,7 @@ async def _demand_preview(route: Route, call: Call[Any], request: Request) -> No
 
 
 async def _preview_answer(call: Call[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
-    """Let the worker predict the effects of a change whose command has run in the service."""
+    """Have the worker predict the effects of a change whose command already ran in the daemon."""
     present, index = copy_context(call.context), ROUTES.index(route)
     return await call.worker.run(
         preview_response, present, index, seen.answer, seen.changed_view, has_changes=seen.has_changes
@@ -265,9 +264,9 @@ async def _preview_answer(call: Call[Any], route: Route, seen: PreviewOnly) -> C
 
 
 def _make_ask(forwarder: Forwarder, caller: Caller) -> AskNode:
-    """Return the function with which a handler asks other nodes.
+    """Return the function that handlers use to query other nodes.
 
-    Each other node has only a short time to answer, so that one silent node does not delay the whole answer.
+    The timeout is short, so that one unreachable node does not delay the whole response.
     """
 
     async def ask(node: NodeSpec, path: str, body: bytes, limit_s: float = ASK_LIMIT_S) -> bytes | None:
@@ -283,16 +282,16 @@ def _make_ask(forwarder: Forwarder, caller: Caller) -> AskNode:
 async def _forward_to_node(
     context: EventContext, forwarder: Forwarder, request: Request, route: Route, data: bytes, caller: Caller
 ) -> Response | None:
-    """Forward the request to the node in the URL, and return its answer. Return None if the URL names this node.
+    """Forward the request to the node in the URL and return its response, or None if that is this node.
 
-    Raises Refused if the cluster has no node with this name.
+    Raises Refused if the cluster has no such node.
     """
     node = require(find_node, context.view, request.path_params["name"])
     if node.node == context.node:
         return None
     wait_s = read_seconds(request.query_params.get("wait_s"), "wait_s")
     reason = request.query_params.get("reason", "")
-    # No text of the caller is in the path, so that he cannot choose what the other node is asked.
+    # Keep caller-supplied text out of the path, so that the caller cannot choose the route on the other node.
     target = route.path.format(name=node.node) + (f"?reason={quote(reason)}" if reason else "")
     member = context.view.authority.members.get(node.node)
     former = member.record.incarnation if member is not None else ""
@@ -356,7 +355,7 @@ async def _receive_body(request: Request, most: int) -> bytes:
 
 
 def _sign_in_endpoint(sign_ins: SignIns) -> Endpoint:
-    """Return the endpoint at which the console signs people in. Nobody else can use it."""
+    """Return the endpoint where the console signs users in. Only the console may use it."""
 
     async def endpoint(request: Request) -> Response:
         if not caller_of(request).is_console:
@@ -376,11 +375,10 @@ def _sign_out_endpoint(sign_ins: SignIns) -> Endpoint:
 
 
 class _Guarded:
-    """Runs an endpoint within the limits of its caller, and answers with a list of problems if it raises an error.
+    """Runs an endpoint within the caller's limits, and turns exceptions into problem responses.
 
-    `pattern` is the path of the route. A request of the console comes from the person whose session it names. A request
-    that a node forwards comes from the caller whom it names, and is accepted only at routes that must run on a certain
-    node.
+    `pattern` is the route's path. A console request is attributed to the user of its session. A forwarded request is
+    attributed to the caller it names, and is accepted only on routes that must run on a specific node.
     """
 
     def __init__(
@@ -418,9 +416,9 @@ class _Guarded:
                 departure.allow()
             return await departure.or_result_of(share.run(lambda: self._checked(request), only_reads=only_reads))
         except Refused as refused:
-            traceback.clear_frames(refused.__traceback__)  # they would keep the whole input until a collection
+            traceback.clear_frames(refused.__traceback__)  # they would keep the input alive until the next GC run
             status = http_status(problem.code for problem in refused.problems)
-            is_logged = refused.problems[0].code == "sign_in_refused"  # with the address of the browser
+            is_logged = refused.problems[0].code == "sign_in_refused"  # already logged, with the browser's address
             if (status == HTTPStatus.FORBIDDEN and not is_logged) or pattern in _JOIN_PATHS:
                 _log_refusal(request, refused)
             return _problem_response(refused.problems, status)
@@ -431,9 +429,8 @@ class _Guarded:
         except ClientDisconnect:
             return Response(status_code=499)
         except Exception:
-            # After a fault of Quorate the caller still gets an answer, which says that the outcome is unknown. The log
-            # gets the cause of the fault.
-            log.exception("%s %s", request.method, pattern)  # the path itself can contain any text of the caller
+            # On an internal error, tell the caller that the outcome is unknown, and log the cause.
+            log.exception("%s %s", request.method, pattern)  # the actual path can contain caller-supplied text
             return _problem_response((_INTERNAL_ERROR,), 500)
 
 
@@ -442,7 +439,7 @@ _FORWARDED_PATHS: Final = {route.path for route in ROUTES if route.runs_on_named
 
 
 def _log_refusal(request: Request, refused: Refused) -> None:
-    """Log who sent a request without the right to do so, because nothing else records such a request."""
+    """Log who sent an unauthorized request, because nothing else records it."""
     who = caller_of(request).name or "a caller without a known certificate"
     where = request.client.host if request.client else "this machine"
     text = f"refused {request.method} {request.scope['path'][:200]} by {who} from {where}: {refused.problems[0].what}"

@@ -1,8 +1,8 @@
-"""Refuses requests that a browser sends on behalf of a page of another site.
+"""CSRF protection: rejects cross-site requests from browsers.
 
-A browser adds the administrator's certificate to every request to a node, even if a page of another site starts the
-request. The browser names this page in the header `Origin` or `Sec-Fetch-Site`, and no page can change these headers.
-Other programs send neither header. TLS proves that the name in `Host` belongs to this server.
+A browser sends the administrator's client certificate with every request to a node, even if another site starts the
+request. It reports that site in the `Origin` or `Sec-Fetch-Site` header, which no page can forge. Other clients send
+neither header. TLS proves that the name in `Host` belongs to this server.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from quorate.model.problems import Refused, error
 
 
 def demand_own_page(request: Request) -> None:
-    """Raise Refused if a browser sends this request for a page of another site."""
+    """Raise Refused if this is a cross-site request from a browser."""
     own = f"{request.scope['scheme']}://{request.headers.get('host', '')}".casefold()
     origins = [origin for origin in request.headers.getlist("origin") if origin.casefold() != own]
     sites = [site for site in request.headers.getlist("sec-fetch-site") if site not in {"same-origin", "none"}]

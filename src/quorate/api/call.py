@@ -1,4 +1,4 @@
-"""One request as a handler sees it, and the common steps of all handlers that change something."""
+"""A request as handlers see it, and the steps shared by all handlers that change something."""
 
 from __future__ import annotations
 
@@ -41,27 +41,27 @@ MakeCondition = Callable[[ClusterView, ChangeResult], Condition]
 
 
 class AskNode(Protocol):
-    """Asks another node. The method is GET if the body is empty, and POST otherwise."""
+    """Queries another node: GET if the body is empty, otherwise POST."""
 
     def __call__(self, node: NodeSpec, path: str, body: bytes, /, limit_s: float = ...) -> Awaitable[bytes | None]:
-        """Return the answer, or None if the node does not answer in time. By default, the time is short."""
+        """Return the response body, or None on timeout. The default timeout is short."""
         ...
 
 
 class NoInput(Value, frozen=True, kw_only=True):
-    """The input of a route that needs no input."""
+    """The input type of a route without a request body."""
 
 
 def always_met(view: ClusterView, done: ChangeResult) -> Condition:
-    """Return a condition that is always met, for changes that are complete when they are written."""
+    """Return a condition that is always met, for changes that are complete once committed."""
     del view, done
     return lambda view: "done"  # noqa: ARG005
 
 
 def node_of(view: ClusterView, done: ChangeResult) -> int:
-    """Return the number of the node that was changed.
+    """Return the number of the changed node.
 
-    Raises Refused if a client follows a change, and its parameter `follow` is not the id of a node.
+    Raises Refused if the client's `follow` parameter is not a node id.
     """
     number = whole_number(done.id)
     if number is None:
@@ -70,7 +70,7 @@ def node_of(view: ClusterView, done: ChangeResult) -> int:
 
 
 class Call(LocalValue, Generic[I]):
-    """One request to the API: its caller, the object that it is about, and its input."""
+    """One API request: its caller, its target object and its input."""
 
     context: Context
     caller: Caller
@@ -78,11 +78,11 @@ class Call(LocalValue, Generic[I]):
     query: Mapping[str, str]
     body: I
     ask: AskNode
-    """Asks another node for data that only that node has."""
+    """Queries another node for data that only that node has."""
     on_made: Callable[[], None] | None = None
-    """Called when `run_change` has made its change, and only waits for the effect."""
+    """Called when `run_change` has committed the change and only waits for its effect."""
     made: StartedChange[ChangeResult] | None = None
-    """The change of this request, if the cluster has made it already. Then the request only waits for its effect."""
+    """This request's change, if it is already committed. The request then only waits for its effect."""
 
     @property
     def name(self) -> str:
@@ -91,7 +91,7 @@ class Call(LocalValue, Generic[I]):
 
     @property
     def author(self) -> str:
-        """Return the name of the author for the history of changes."""
+        """Return the author's name for the change history."""
         return self.caller.name
 
     @property
@@ -101,40 +101,40 @@ class Call(LocalValue, Generic[I]):
 
     @property
     def wait_s(self) -> float | None:
-        """Return how many seconds the caller wants to wait for the end of the operation. None means not to wait."""
+        """Return how many seconds to wait for the operation to finish, or None for no waiting."""
         return read_seconds(self.query.get("wait_s"), "wait_s")
 
     @property
     def is_preview(self) -> bool:
-        """Return True if the caller asks only for a preview, so that nothing may be changed."""
+        """Return True if the caller wants only a preview, so nothing may be changed."""
         return self.flag("preview")
 
     def flag(self, name: str) -> bool:
-        """Return the value of a query parameter that is true or false."""
+        """Return the value of a boolean query parameter."""
         return read_flag(self.query.get(name), name)
 
     @property
     def part(self) -> ListPart:
-        """Return which part of a long list the caller wants."""
+        """Return the requested page of a long list."""
         query = self.query
         return ListPart(query.get("text", ""), query.get("after", ""), read_limit(query.get("limit")))
 
     def change_context(self) -> ChangeContext:
-        """Return a new change context with the author, the reason, and the id that the client has chosen."""
+        """Return a new change context with the author, the reason and the client's change id."""
         return self.step_context(self.query.get("change_id", ""))
 
     def step_context(self, change_id: str = "") -> ChangeContext:
-        """Return a new change context for a change that only prepares the change of the request."""
+        """Return a new change context for a preparatory step of this request's change."""
         reason = self.query.get("reason", "")
         return new_change_context(self.context, self.author, reason, preview=self.is_preview, change_id=change_id)
 
     async def make_once(
         self, handler: Callable[[Call[I]], Awaitable[Value]], *, makes_one_change: bool = False
     ) -> Value:
-        """Answer the request, but do not make its change again if the cluster has made it already.
+        """Run the handler idempotently: do not repeat a change that is already committed.
 
-        With `makes_one_change`, the handler only calls `run_change` once. Such a change is not looked for first. If
-        it was made already, the database refuses it, and `run_change` then finds it.
+        With `makes_one_change`, the handler calls `run_change` exactly once, so the lookup is skipped. The store
+        rejects a duplicate, and `run_change` then finds the original.
         """
         change_id, follow = self.query.get("change_id"), self.query.get("follow")
         if change_id is None or self.is_preview:
@@ -151,7 +151,7 @@ class Call(LocalValue, Generic[I]):
             try:
                 return await handler(self)
             except Refused:
-                # The first request may have made the change a moment ago, on another node.
+                # The original request may have just committed the change on another node.
                 made = await find_made_change(self.context, change_id, self.author)
                 was_outdated = not looks_first and self.context.view.position.revision > revision
                 if made is None and not was_outdated:
@@ -161,10 +161,10 @@ class Call(LocalValue, Generic[I]):
     async def _find_first(
         self, handler: Callable[[Call[I]], Awaitable[Value]], change_id: str
     ) -> StartedChange[ChangeResult] | None:
-        """Return the change of this request if the cluster has made it already.
+        """Return this request's change if it is already committed.
 
-        Raise TemporarilyRefused if the database cannot be read, because then nothing can be changed. But a request that
-        is refused anyway gets that reason.
+        Raise TemporarilyRefused if the store cannot be read, because nothing can be changed then. If the request would
+        be rejected anyway, raise that error instead.
         """
         try:
             return await find_made_change(self.context, change_id, self.author)
@@ -176,12 +176,12 @@ class Call(LocalValue, Generic[I]):
     async def run_change(
         self, command: Command, until: MakeCondition | None = always_met, *, steady: bool = False
     ) -> ChangeResponse:
-        """Make the change of a command. If the caller asked to wait, return when the change has taken effect.
+        """Run a command and commit its change. If the caller wants to wait, return when it takes effect.
 
-        `until` returns the condition to wait for. With `steady`, this condition must hold for some time, because
-        something that has just started may fail at once.
+        `until` returns the condition to wait for. With `steady`, the condition must hold for some time, because
+        something that has just started may fail immediately.
         """
-        context, wait_s = self.context, self.wait_s  # a bad parameter is refused before anything is changed
+        context, wait_s = self.context, self.wait_s  # reject an invalid parameter before changing anything
         began_s = context.wall_time_s()
         change_context = self.change_context()
         made, change_id = self.made, self.query.get("change_id", "")
@@ -218,7 +218,7 @@ class Call(LocalValue, Generic[I]):
 
 
 def _lazy_condition(until: MakeCondition, done: ChangeResult) -> Condition:
-    """Return a condition that calls `until` only once, with the first replica that contains the change."""
+    """Return a condition that calls `until` once, with the first cache state that contains the change."""
     found: list[Condition] = []
 
     def check(view: ClusterView) -> Outcome:
@@ -232,17 +232,16 @@ def _lazy_condition(until: MakeCondition, done: ChangeResult) -> Condition:
 CHANGE_PARAMETERS: Final = ("reason", "wait_s", "preview", "if_preview", "change_id", "follow")
 """The query parameters of every route that changes something.
 
-A client that sends a request again sends the same `change_id`. With `follow`, the request changes nothing, and only
-waits for the effect of the change `change_id` on the object with this id.
-"""
+A client that retries a request sends the same `change_id`. With `follow`, the request changes nothing and only waits
+for the effect of change `change_id` on the object with that id."""
 
 
 PART_PARAMETERS: Final = ("text", "after", "limit")
-"""The query parameters of every route that answers with a list of named objects or with a part of it."""
+"""The query parameters for filtering and paginating a list of named objects."""
 
 
 ONE_CHANGE: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
-"""The handlers that make exactly one change, with `Call.run_change`. Such changes can be made together."""
+"""The handlers that make exactly one change, with `Call.run_change`. Such changes can be batched."""
 H = TypeVar("H", bound=Callable[[Any], Awaitable[Value]])
 
 
@@ -255,10 +254,10 @@ def one_change(handler: H) -> H:
 def change_by(
     command: Callable[..., Change[ChangeResult]], until: MakeCondition | None = always_met, *, steady: bool = False
 ) -> Callable[[Call[Any]], Awaitable[ChangeResponse]]:
-    """Return the handler of a route whose change is made by one command.
+    """Return a handler that runs one command.
 
-    The command gets the replica, the name in the path, the input and the `ChangeContext`. A route without a name or
-    without an input passes none. Further query parameters are flags of the command. `Call.run_change` describes
+    The command receives the cache, the name in the path, the input and the `ChangeContext`. The name and the input are
+    omitted if the route has none. Other query parameters become boolean keyword arguments. See `Call.run_change` for
     `until` and `steady`.
     """
 
@@ -274,7 +273,7 @@ def change_by(
 
 
 def answer_of(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
-    """Return the handler of a route that answers with one query, which gets the context and the name in the path."""
+    """Return a handler that calls `query` with the context and the name in the path."""
 
     @functools.wraps(query)
     async def handler(call: Call[NoInput]) -> Value:
@@ -285,7 +284,7 @@ def answer_of(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[Call[
 
 
 def answer_in_thread(query: Callable[[ReadContext], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
-    """Return the handler of a route whose query takes so long in a large cluster that a thread must run it."""
+    """Return a handler that runs `query` in a thread, because it is slow in a large cluster."""
 
     @functools.wraps(query)
     async def handler(call: Call[NoInput]) -> Value:
@@ -295,7 +294,7 @@ def answer_in_thread(query: Callable[[ReadContext], Value]) -> Callable[[Call[No
 
 
 def answer_part(query: Callable[[ReadContext, ListPart], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
-    """Return the handler of a route that answers with a long list, or with a part of it. A thread makes the answer."""
+    """Return a handler for a paginated list. The query runs in a thread."""
 
     @functools.wraps(query)
     async def handler(call: Call[NoInput]) -> Value:

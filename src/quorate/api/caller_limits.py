@@ -1,7 +1,7 @@
-"""Bound what one caller can make the service do, and end a request when its caller has left.
+"""Limits the load that one caller can put on the daemon, and cancels requests on disconnect.
 
-Work whose cost the caller can choose runs in a worker process (decision 0301). These limits are for the rest: many
-short requests, and threads that wait for programs or write the status.
+Work whose cost the caller controls runs in a worker process (decision 0301). These limits cover the rest: many short
+requests, and threads that wait for programs or build the status.
 """
 
 from __future__ import annotations
@@ -22,26 +22,25 @@ from quorate.runtime.threads import Pool, belonging_to, charged, cpu_account
 T = TypeVar("T")
 
 THREADS_OF_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
-"""For all callers of a role together. Callers without a role are machines that join, and people who sign in."""
+"""Shared by all callers with that role. Callers without a role are joining machines and users who sign in."""
 THREADS_PER_CALLER: Final = 2
-"""For a viewer or an operator. One thread remains for the others of that role."""
+"""Per viewer or operator. One thread remains for the other callers with that role."""
 MAX_OPEN_REQUESTS: Final = 48
-"""How many requests a viewer or an operator can have open on one node, including streams of events."""
+"""Maximum open requests of a viewer or operator on one node, including event streams."""
 MAX_RUNNING_REQUESTS: Final = 4
-"""On how many requests of a viewer, or queries of an operator, a node works at a time.
+"""Maximum concurrent requests of a viewer, or concurrent queries of an operator, on one node.
 
-Each of them can need many megabytes. Also, the share delays only requests that have not begun.
-"""
+Each can take many megabytes. Also, the CPU share only delays requests that have not started."""
 LOOP_SHARE: Final = 0.2
-"""The part of the interpreter's time that a viewer or an operator can use for long, in the event loop or in threads."""
+"""Sustained fraction of interpreter time that a viewer or operator may use, in the event loop or in threads."""
 BURST_S: Final = 1.5
-"""How far a caller can be ahead of this share before a request waits, in seconds."""
+"""How far a caller may run ahead of the CPU share before requests are delayed, in seconds."""
 _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
-"""Unidentified callers are limited by their connections. A limit for all of them together would keep new nodes out."""
+"""Unauthenticated callers are limited per connection. A shared limit could lock out joining nodes."""
 
 
 class _Share:
-    """What one caller uses now."""
+    """One caller's current resource usage."""
 
     def __init__(self, role: Role, threads: Pool) -> None:
         self.open_requests = 0
@@ -50,11 +49,11 @@ class _Share:
         self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS)
         self._turn = asyncio.Lock()
         self._used_until_s = 0.0
-        """Until when the caller has used up the share, in seconds since boot."""
+        """The time until which the caller's CPU share is used up, in seconds since boot."""
 
     async def run(self, work: Callable[[], Coroutine[Any, Any, T]], *, only_reads: bool = True) -> T:
-        """Wait for the caller's turn, and then do the work of one request."""
-        # A change can wait for its effect, which must not keep an operator from making the next one.
+        """Wait for the caller's turn, then run one request."""
+        # A change may wait for its effect. That must not block the operator's next change.
         is_counted = self._role is Role.VIEWER or (self._role is Role.OPERATOR and only_reads)
         async with self._running if is_counted else contextlib.nullcontext():
             await self.wait_for_turn()
@@ -63,12 +62,12 @@ class _Share:
                 return await charged(work(), self.charge)
 
     async def wait_for_turn(self) -> None:
-        """Wait until the caller is within the share. The event loop does its other work between two turns."""
+        """Wait until the caller is within its CPU share. Other tasks can run between two turns."""
         async with self._turn:
             await asyncio.sleep(self._used_until_s - BURST_S - boot_time_s() if self._role in _LIMITED else 0)
 
     async def paced(self, stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-        """Yield the parts of a response, each in a turn of the caller."""
+        """Yield the chunks of a response, throttled to the caller's CPU share."""
 
         async def next_part() -> bytes:
             await self.wait_for_turn()
@@ -82,12 +81,12 @@ class _Share:
 
 
 class CallerLimits:
-    """Counts the requests of each caller of one node, and gives them their threads."""
+    """Tracks each caller's requests on one node, and assigns thread pools."""
 
     def __init__(self) -> None:
         self._threads_of = {role: Pool(most) for role, most in THREADS_OF_ROLE.items()}
         self._shares: dict[tuple[str, Role, bool], _Share] = {}
-        """A share is never deleted, because it remembers the time that was used. Only administrators create names."""
+        """Never deleted, because a share records the CPU time used. Only administrators can create names."""
 
     @contextlib.contextmanager
     def admitted(self, caller: Caller) -> Iterator[_Share]:
@@ -105,18 +104,18 @@ class CallerLimits:
 
 
 class Departure:
-    """Ends the work for a request when its connection is closed, as soon as that leaves nothing half-done."""
+    """Cancels a request when its client disconnects, as soon as that is safe."""
 
     def __init__(self, closed: asyncio.Event) -> None:
         self._closed = closed
         self._allowed = asyncio.Event()
 
     def allow(self) -> None:
-        """Say that the rest of the work only reads or waits."""
+        """Allow cancellation from now on, because the remaining work only reads or waits."""
         self._allowed.set()
 
     async def or_result_of(self, work: Coroutine[Any, Any, T]) -> T:
-        """Return the result of the work. Raise ClientDisconnect if it was ended because the caller has left."""
+        """Return the result of `work`. Raise ClientDisconnect if a disconnect cancelled it."""
         return await first_of(work, self._wait())
 
     async def _wait(self) -> Any:  # noqa: ANN401 - it never returns

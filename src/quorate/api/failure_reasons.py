@@ -1,4 +1,4 @@
-"""Says why a change was written to the database, but did not take effect, or not yet."""
+"""Explains why a committed change failed to take effect, or is still pending."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
 
 
 def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]:
-    """Return what a change of a group or of a resource still waits for, if the group should run."""
+    """Return what a group or resource change is still waiting for, if the group should run."""
     view = context.view
     group = _group_of(view, done)
     if group not in view.groups or not wants_online(view.intent(group)):
@@ -84,15 +84,15 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
 
 
 def _group_of(view: ClusterView, done: ChangeResult) -> str:
-    """Return the id of the group that a change is about. Other changes keep their own id."""
+    """Return the id of the group that a change concerns, or the change's own object id if there is none."""
     resource = view.resources.get(done.id)
     group = resource.record.group if resource else done.id
-    group = group if group in view.groups else stored_id(group)  # the group of a copy that does not run says why
+    group = group if group in view.groups else stored_id(group)  # the cloned group explains a missing instance
     return CORE_GROUP if group == view.cluster_spec.id else group
 
 
 def _runs(view: ClusterView, group: str) -> bool:
-    """Return True if the primary of a group runs, and all else that should. Its replicas can still have problems."""
+    """Return True if the group's primary and all else that should run is running. Replicas may be unhealthy."""
     spec = replicated_resource(view, group)
     is_wanted = spec is not None and should_be_online(spec, view.intent(group))
     return is_wanted and is_in_desired_state(view, group)
@@ -118,9 +118,9 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
 
 
 def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
-    """Return the reason why a group runs, but not on the target node.
+    """Return why a group runs, but not on the target node.
 
-    The group failed on the target node, or its move was refused or cancelled.
+    Either the group failed on the target node, or its move was refused or cancelled.
     """
     spec, now = view.groups[group].record, view.assignments[group].record
     name, here = spec.name, node_name(view, now.owner)
@@ -145,7 +145,6 @@ def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
 
 
 def _cannot_leave(view: ClusterView, group: str, node: int) -> Problem:
-    """Return the reason why a group cannot leave a node."""
     spec, placement_state = view.groups[group].record, PlacementState(view)
     found = [reason for reason in place(placement_state, spec, "move").against if reason.node != node]
     against = "; ".join(in_words(view, reason) for reason in found)
@@ -161,5 +160,4 @@ def _cannot_leave(view: ClusterView, group: str, node: int) -> Problem:
 
 
 def _explain_command(group: str) -> str:
-    """Return the command that explains the state of a group."""
     return f"quorate explain group {shlex.quote(group)}"

@@ -1,4 +1,4 @@
-"""Forwards a request to the node that must answer it, over mutual TLS between nodes."""
+"""Forwards a request over mutual TLS to the node that must handle it."""
 
 from __future__ import annotations
 
@@ -25,23 +25,23 @@ ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"
 WITH_ROLE: Final = "x-quorate-role"
 WITH_CREDENTIAL: Final = "x-quorate-credential"
 CONNECT_LIMIT_S: Final = 2.5
-"""The time limit for a TCP connection, and again for its TLS handshake, in seconds.
+"""Timeout for the TCP connection, and again for the TLS handshake, in seconds.
 
 No profile allows a longer round trip between two nodes."""
 FORWARD_LIMIT_S: Final = 10.0
-"""The time limit for a whole request with its answer, in seconds."""
+"""Timeout for a whole request, including the response, in seconds."""
 ANSWER_LIMIT_BYTES: Final = 1 << 20
 
 CertificateFiles = tuple[Path, Path]
-"""The files with the certificate of this machine, and with its key."""
+"""The paths of this machine's certificate and private key."""
 
 
 def forwarded_caller(sender: Caller, headers: Mapping[str, str]) -> Caller | None:
-    """Return the caller whose request a node has forwarded. Return None if the sender asks for itself."""
+    """Return the original caller of a forwarded request, or None if the sender acts on its own behalf."""
     name, role = unquote(headers.get(ON_BEHALF_OF, "")), headers.get(WITH_ROLE)
     if not sender.is_node or (not name and role is None):
         return None
-    # During an upgrade, a node with the former version sends no role. It has checked the role itself.
+    # During an upgrade, a node with the previous version sends no role. It has checked the role itself.
     granted = sender.role if role is None else Role.__members__.get(role.upper(), Role.NOBODY)
     return Caller(name, granted, is_forwarded=True, credential=unquote(headers.get(WITH_CREDENTIAL, "")))
 
@@ -50,23 +50,23 @@ def _headers_for(caller: Caller | None) -> dict[str, str]:
     """Return the headers from which `forwarded_caller` reads the caller."""
     if caller is None:
         return {}
-    # The name is percent-encoded, because a header allows neither line breaks nor characters beyond ASCII.
+    # Percent-encode the name: a header allows neither line breaks nor non-ASCII characters.
     name, role, credential = quote(caller.name), caller.role.name.lower(), quote(caller.credential)
     return {ON_BEHALF_OF: name, WITH_ROLE: role, **({WITH_CREDENTIAL: credential} if credential else {})}
 
 
 class Forwarder:
-    """Sends requests to nodes. This machine identifies itself to them with its certificate."""
+    """Sends requests to nodes, authenticated by this machine's certificate."""
 
     def __init__(self, certificate: CertificateFiles | None, paths: Callable[[], Iterable[PathState]]) -> None:
-        """Prepare the requests. `paths` returns the state of every path from this machine to a node."""
+        """`paths` returns the state of every network path from this machine to a node."""
         self._certificate = certificate
         self._paths = paths
 
     async def ask(self, node: NodeSpec, path: str, caller: Caller | None, body: bytes = b"") -> bytes | None:
-        """Return the answer of another node. Return None if the node does not answer, or refuses.
+        """Return another node's response body, or None if the node does not respond or rejects the request.
 
-        The method is GET if the body is empty, and POST otherwise.
+        The method is GET if the body is empty, otherwise POST.
         """
         try:
             status, answer = await self.forward(node, "POST" if body else "GET", path, body, caller)
@@ -77,12 +77,11 @@ class Forwarder:
     async def forward(
         self, node: NodeSpec | WitnessedNode, method: str, target: str, body: bytes, caller: Caller | None
     ) -> tuple[int, bytes]:
-        """Return the status and body of the node's answer.
+        """Return the status and body of the node's response.
 
-        The node checks the role of `caller`. With None, this machine asks for itself, with all its rights.
-
-        Try each address of the node, beginning with the networks that work. Raise TemporarilyRefused if the node cannot
-        be reached, and ChangeOutcomeUnknown if the answer was lost.
+        The node checks the role of `caller`. With None, this machine acts on its own behalf, with all its rights. Each
+        address of the node is tried, working networks first. Raise TemporarilyRefused if the node is unreachable, and
+        ChangeOutcomeUnknown if the response was lost.
         """
         if self._certificate is None:
             raise TemporarilyRefused(Refused([error("forwarding_without_certificate", where="node", node=node.name)]))
@@ -118,7 +117,7 @@ class Forwarder:
 
 
 class _NodeConnection(ssl.SSLObject):
-    """Ends a connection if the other machine does not have the key of the node. No request is sent by then."""
+    """Aborts the handshake, before any request is sent, if the peer does not have the node's key."""
 
     expected_key = ""
 
@@ -135,9 +134,9 @@ class _NodeConnection(ssl.SSLObject):
 
 
 def _tls_for(public_key: str, certificate: CertificateFiles) -> ssl.SSLContext:
-    """Return the TLS settings for requests to the node with that public key, which is given by its SHA-256.
+    """Return a TLS context pinned to a node's key. `public_key` is the key's SHA-256.
 
-    It does not matter who signed the certificate of the node.
+    The issuer of the node's certificate is not checked.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3

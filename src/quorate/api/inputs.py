@@ -1,9 +1,9 @@
-"""Turns the body and the parameters of a request into typed input, and reports all errors at once (design §7).
+"""Parses a request's body and parameters into typed input, and reports all errors together (design §7).
 
-msgspec stops at the first error. Therefore each field is converted separately, and the errors are collected.
+msgspec stops at the first error, so each field is converted separately.
 
-Everybody who reaches a node can send a request with a body, and the service's event loop reads this body. Therefore the
-work for each name in the body is small, and only the first wrong names are reported.
+Anyone who can reach a node can send a body, and the daemon parses it in the event loop. So the work per field is kept
+small, and only the first unknown fields are reported.
 """
 
 from __future__ import annotations
@@ -23,23 +23,23 @@ from quorate.model.problems import Problem, Refused, error, limited_problems, qu
 V = TypeVar("V", bound=Value)
 
 MAX_FAULT_CHARACTERS: Final = 200
-"""The largest number of characters in the description of one wrong value."""
+"""Maximum length of the description of one invalid value."""
 MAX_SHOWN_PROBLEMS: Final = 200
 MAX_BODY_VALUES: Final = 5000
-"""A command checks all values of a request in one step of the event loop."""
+"""A command validates all values of a request without yielding to the event loop."""
 
 
 def shown_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
-    """Return as many problems as one response may have. A list that is shortened already stays as it is."""
+    """Truncate the problems to the maximum per response. An already truncated list is unchanged."""
     if len(problems) <= MAX_SHOWN_PROBLEMS + 1:
         return problems
     return tuple(limited_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))
 
 
 def read_body(data: bytes, kind: type[V], *, is_large: bool = False) -> V:
-    """Return the value in the JSON body of a request. Raise Refused with all problems.
+    """Parse a JSON request body. Raise Refused with all problems.
 
-    An empty body means a value without fields. With `is_large`, the body can have any number of values.
+    An empty body counts as an empty object. With `is_large`, the number of values is unlimited.
     """
     try:
         raw = msgspec.json.decode(data) if data.strip() else {}
@@ -62,9 +62,9 @@ def _has_too_many_values(raw: object) -> bool:
 
 
 def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
-    """Return the value of type `kind` that has these fields. Raise Refused with all problems."""
+    """Convert raw fields to a value of type `kind`. Raise Refused with all problems."""
     fields = _fields_of(kind)
-    # Hundreds of thousands of objects would keep the garbage collector busy, so these names stay texts.
+    # Keep these names as strings: hundreds of thousands of objects would keep the garbage collector busy.
     unknown: list[str | _UnknownField] = [name for name in raw if name not in fields]
     problems = list[Problem]()
     good: dict[str, Any] = {}
@@ -73,7 +73,7 @@ def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
             good[name] = msgspec.convert(raw[name], prepared(fields[name].type))
             unknown += _ignored_fields(raw[name], good[name], name)
         except DECODING_ERRORS as problem:
-            why = str(problem)[:MAX_FAULT_CHARACTERS]  # the message can contain the whole wrong value
+            why = str(problem)[:MAX_FAULT_CHARACTERS]  # the message can contain the whole invalid value
             problems.append(error("field_ill_typed", where=name, field=name, problem=why))
     problems = limited_problems(unknown, lambda one: _unknown_field(one, fields)) + problems
     missing = [name for name, field in fields.items() if field.required and name not in raw]
@@ -85,7 +85,7 @@ def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
 
 @functools.cache
 def _fields_of(kind: type[Value]) -> Mapping[str, msgspec.structs.FieldInfo]:
-    """Return the fields of a type by name. msgspec evaluates their annotations at each call, which is slow."""
+    """Return a type's fields by name. Cached, because msgspec evaluates the annotations on every call."""
     return {field.name: field for field in msgspec.structs.fields(kind)}
 
 
@@ -95,15 +95,13 @@ def _unknown_field(found: str | _UnknownField, fields: Collection[str]) -> Probl
 
 
 class _UnknownField(NamedTuple):
-    """A field of a request that its type does not have."""
-
     where: str
     name: str
     known: Collection[str]
 
 
 def _ignored_fields(raw: object, value: object, where: str) -> Iterator[_UnknownField]:
-    """Yield the fields of nested values that msgspec has ignored, because their types do not have them."""
+    """Yield the unknown fields of nested values, which msgspec silently ignored."""
     if isinstance(value, Value) and isinstance(raw, dict):
         for name, inner in raw.items():
             if name in value.__struct_fields__:
@@ -116,7 +114,7 @@ def _ignored_fields(raw: object, value: object, where: str) -> Iterator[_Unknown
 
 
 def read_seconds(text: str | None, name: str) -> float | None:
-    """Return the number of seconds in a query parameter. Raise Refused if it is not a number of seconds."""
+    """Parse a query parameter as seconds. Raise Refused if it is invalid."""
     if text is None:
         return None
     try:
@@ -129,9 +127,9 @@ def read_seconds(text: str | None, name: str) -> float | None:
 
 
 def read_limit(text: str | None) -> int | None:
-    """Return the largest number of objects in the answer. Return None if the parameter is absent.
+    """Parse the `limit` query parameter. Return None if it is absent.
 
-    Raise Refused if the value is no number from 1 to `MAX_LIMIT`.
+    Raise Refused unless it is an integer from 1 to `MAX_LIMIT`.
     """
     limit = whole_number(text or "")
     if text is not None and (limit is None or not 0 < limit <= MAX_LIMIT):
@@ -140,10 +138,7 @@ def read_limit(text: str | None) -> int | None:
 
 
 def read_flag(text: str | None, name: str) -> bool:
-    """Return the value of a query parameter that is true or false. If it is absent, return False.
-
-    Raise Refused if the value is something else.
-    """
+    """Parse a boolean query parameter. Return False if it is absent, and raise Refused if it is invalid."""
     if text is None or text.casefold() in {"false", "0", "no"}:
         return False
     if text.casefold() in {"true", "1", "yes"}:

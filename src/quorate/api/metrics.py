@@ -1,4 +1,4 @@
-"""Write the metrics of this node in the text format of Prometheus (docs/howto/metrics.md)."""
+"""Renders this node's metrics in the Prometheus text format (docs/howto/metrics.md)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ CONTENT_TYPE: Final = CONTENT_TYPE_PLAIN_0_0_4
 
 
 class _Collected(Collector):
-    """Gives the library the metrics of one answer."""
+    """Hands the metrics of one scrape to the Prometheus library."""
 
     def __init__(self, metrics: Iterable[Metric]) -> None:
         self._metrics = metrics
@@ -31,7 +31,7 @@ class _Collected(Collector):
 
 
 async def write_metrics(context: Context) -> bytes:
-    """Return all metrics of this node. A thread writes the text, because a large cluster has thousands of lines."""
+    """Return all metrics of this node. Rendered in a thread, because a large cluster has thousands of lines."""
     own, with_cluster, report = list(node_metrics(context)), describes_cluster(context), context.report()
     has_lease = report is None or report.lease_until > boot_time_s()
     heard = frozenset({context.node, *(one.peer.node for one in report.heard if not one.silent)} if report else ())

@@ -1,6 +1,6 @@
-"""The query parameters of the REST API: what each of them means, and which values it takes.
+"""The query parameters of the REST API, with their meanings and allowed values.
 
-A parameter has the same meaning on every route that takes it.
+A parameter means the same on every route that accepts it.
 """
 
 from __future__ import annotations
@@ -19,8 +19,7 @@ from quorate.model.common_properties import CLASSES
 from quorate.model.problems import Refused, error, limited_problems, quoted
 
 MAX_REASON_CHARACTERS: Final = 1000
-"""The largest number of characters in a reason. Each change stores its reason in the history, and often in the object
-too."""
+"""Maximum length of a reason. Each change stores its reason in the history, and often in the object too."""
 
 _TEXT: Final = {"type": "string"}
 _FLAG: Final = {"type": "boolean", "default": False}
@@ -101,9 +100,9 @@ QUERY_PARAMETERS: Final = {
 
 
 def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
-    """Raise Refused if the route does not know a parameter, or if a value has the wrong form.
+    """Raise Refused if a parameter is unknown to the route or its value is malformed.
 
-    The form is checked here, because not every request needs all its parameters: a preview, for example, never waits.
+    Values are validated here because not every request reads all its parameters. A preview, for example, never waits.
     """
     problems = limited_problems(
         [name for name in given if name not in known],

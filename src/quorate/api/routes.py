@@ -1,4 +1,4 @@
-"""The table of all REST routes, from which the OpenAPI document is made."""
+"""The REST route table, from which the OpenAPI document is generated."""
 
 from __future__ import annotations
 
@@ -78,18 +78,18 @@ Handler = Callable[[Any], Awaitable[Value]]
 
 MAX_BODY_BYTES: Final = 1 << 20
 MAX_UNPRIVILEGED_BODY_BYTES: Final = 64 << 10
-"""The largest body that the service parses for a caller who is no administrator, in bytes."""
+"""Maximum body size that the daemon parses for a non-administrator, in bytes."""
 MAX_CONFIGURATION_BYTES: Final = 4 << 20
-"""The largest body of a request that contains a configuration file, in bytes."""
+"""Maximum body size of a request with a configuration file, in bytes."""
 MAX_RESTORE_BYTES: Final = 64 << 20
-"""The largest body of a request that contains a backup, in bytes."""
+"""Maximum body size of a request with a backup, in bytes."""
 
 
 class Route(LocalValue, dict=True):
     """One route of the REST API.
 
-    The handler declares the types of the input and of the answer. The first sentence of its docstring is the summary of
-    the route in the OpenAPI document.
+    The handler's annotations declare the input and response types. The first sentence of its docstring is the route's
+    OpenAPI summary.
     """
 
     method: str
@@ -98,24 +98,22 @@ class Route(LocalValue, dict=True):
     handler: Handler
     query: tuple[str, ...] = ()
     runs_on_named_node: bool = False
-    """True if only the node that the path names can carry out the request. Every other node forwards the request to
-    that node."""
+    """True if only the node named in the path can execute the request. Other nodes forward it there."""
     restarts_node: bool = False
-    """True if the named node stops and starts again. An answer that waits comes when the node is up again."""
+    """True if the named node restarts. A waiting caller gets the response when the node is up again."""
     max_body_bytes: int = MAX_BODY_BYTES
-    """The largest body of a request, in bytes. The limit is higher for a route whose input or answer is a whole
-    backup."""
+    """Maximum request body size, in bytes. Higher for routes whose input or response is a whole backup."""
     in_worker: bool = False
-    """True if a worker process answers every request. The handler then gets only a `worker_context`."""
+    """True if a worker process handles every request. The handler then gets only a `worker_context`."""
 
     def body_limit(self, role: Role) -> int:
-        """Return the largest body that a caller with this role may send, in bytes."""
+        """Return the maximum body size for a caller with this role, in bytes."""
         return self.max_body_bytes if role is Role.ADMINISTRATOR or self.in_worker else MAX_UNPRIVILEGED_BODY_BYTES
 
     def runs_in_worker(self, role: Role, query: Mapping[str, str]) -> bool:
-        """Return True if a worker process answers this request as a whole.
+        """Return True if a worker process handles the whole request.
 
-        The preview of an administrator can ask other nodes and try disks, so a worker only predicts its effects.
+        An administrator's preview may query other nodes and probe disks, so a worker only predicts its effects.
         """
         if read_flag(query.get("preview"), "preview"):
             return role < Role.ADMINISTRATOR
@@ -123,7 +121,7 @@ class Route(LocalValue, dict=True):
 
     @property
     def preview_role(self) -> Role:
-        """Return the role that a preview needs: that of the change, unless the route is in `OPEN_PREVIEWS`."""
+        """Return the role that a preview requires: that of the change, unless the route is in `OPEN_PREVIEWS`."""
         return Role.VIEWER if self.method == "POST" and self.path in OPEN_PREVIEWS else self.role
 
     @property
@@ -133,7 +131,7 @@ class Route(LocalValue, dict=True):
 
     @property
     def needs_database(self) -> bool:
-        """Return True if the answer needs data of the cluster database."""
+        """Return True if the response needs data from the cluster database."""
         return not self.changes and self.path not in {"/v1/me", "/v1/keys"}
 
     @functools.cached_property
@@ -145,7 +143,7 @@ class Route(LocalValue, dict=True):
 
     @functools.cached_property
     def answer_type(self) -> type[Value]:
-        """Return the type of the answer."""
+        """Return the type of the response."""
         found: Any = get_type_hints(self.handler)["return"]
         return ChangeResponse if get_origin(found) is Change else found
 
@@ -155,7 +153,7 @@ OPEN_PREVIEWS: Final = frozenset({
     "/v1/nodes/{name}/drain", "/v1/nodes/{name}/resume", "/v1/nodes/{name}/stop", "/v1/nodes/{name}/restart",
     "/v1/changes",  # each of its changes needs the role of its own preview
 })  # fmt: skip
-"""The changes that a viewer may preview. They tell only where groups would go, as the forecast does (decision 0223)."""
+"""The changes that a viewer may preview. Like the forecast, they only reveal where groups would go (decision 0223)."""
 
 
 def _read_route(path: str, handler: Handler, *query: str) -> Route:
@@ -173,7 +171,7 @@ def _public_route(method: str, path: str, handler: Handler) -> Route:
 def _operator_route(
     path: str, handler: Handler, *query: str, runs_on_named_node: bool = False, restarts_node: bool = False
 ) -> Route:
-    # A forwarded request cannot be repeated, because the node that carries it out stops.
+    # A forwarded request cannot be retried, because the node that executes it stops.
     parameters = (*(["reason", "wait_s", "preview", "if_preview"] if runs_on_named_node else CHANGE_PARAMETERS), *query)
     return Route("POST", path, Role.OPERATOR, handler, parameters, runs_on_named_node, restarts_node)
 
@@ -314,7 +312,7 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/alert-receivers/{name}", answer_of(alert_receivers.show_receiver)),
     _administrator_route("PATCH", "/v1/alert-receivers/{name}", path_handlers.change_receiver),
     _administrator_route("DELETE", "/v1/alert-receivers/{name}", change_by(alert_receivers.delete_receiver)),
-    # A GET request would be repeated if its answer were lost, and the message would come twice.
+    # Not GET: clients retry a GET if the response is lost, which would send the message twice.
     Route("POST", "/v1/alert-receivers/{name}/test", Role.OPERATOR, support_handlers.check_receiver),
     _read_route("/v1/groups", answer_part(objects.list_groups), *PART_PARAMETERS),
     _read_route("/v1/places", answer_in_thread(places.list_places)),
@@ -369,7 +367,7 @@ _SINGLE_ROUTES: Final = (
         "/v1/resource-types/{name}",
         change_by(registered_types.unregister_type, lambda _, done: registered_types.nodes_know_type(done.id)),
     ),
-    # An administrator can start any program on every node, and so learns nothing new from these questions.
+    # An administrator can already run any program on every node, so these checks reveal nothing new.
     Route("POST", "/v1/can-run", Role.ADMINISTRATOR, can_run_handlers.can_run),
     Route(
         "POST", "/v1/nodes/{name}/can-run", Role.ADMINISTRATOR, can_run_handlers.node_can_run, runs_on_named_node=True
@@ -477,9 +475,9 @@ ROUTES: Final = (
 )
 
 SIGN_IN_PATH: Final = "/v1/sign-in"
-"""Only the console of the node can use this path."""
+"""Only the node's console may use this path."""
 EVENTS_PATH: Final = "/v1/events"
 EVENT_PARAMETERS: Final = ("kinds", "after", "idle_s", "changes")
 OPENAPI_PATH: Final = "/v1/openapi.json"
 METRICS_PATH: Final = "/metrics"
-"""Prometheus asks for this path if its configuration names no other."""
+"""The default scrape path of Prometheus."""

@@ -1,10 +1,10 @@
-"""Sign people in who use the console, and find the person of each session.
+"""Signs console users in, and resolves session tokens to users.
 
-The console has no rights of its own. It passes on the text of the session that a browser has sent, and the service
-finds the person. So a fault in the console gives nobody more rights than that person has.
+The console has no rights of its own. It forwards the browser's session token, and the daemon looks up the user. So a
+bug in the console grants no more rights than that user has.
 
-Sign-ins and wrong passwords are written into the log, not into the history. Otherwise a viewer could push all changes
-out of the history. Each name has its own limit of log lines, so one person cannot hide the sign-ins of another.
+Sign-ins and wrong passwords go to the log, not to the history. Otherwise a viewer could push all changes out of the
+history. Log lines are rate-limited per name, so one user cannot hide another's sign-ins.
 """
 
 from __future__ import annotations
@@ -39,34 +39,35 @@ BEARER: Final = "Bearer "
 SECRET_BYTES: Final = 32
 MIN_PASSWORD: Final = 12
 MAX_WAITING: Final = 20
-"""How many people can wait until their passwords are checked."""
+"""Maximum number of sign-ins that wait for a password check."""
 MAX_LINKS: Final = 30
-"""How many links one person can make on one node in a minute."""
+"""Maximum sign-in links per user, node and minute."""
 SIMULTANEOUS_CHECKS: Final = 2
-"""Each check takes 19 MiB of memory and much processor time."""
+"""Each check takes 19 MiB of memory and much CPU time."""
 FREE_ATTEMPTS: Final = 3
-"""Wrong passwords from one address that cause no delay."""
+"""Failed attempts from one address before the backoff starts."""
 LONGEST_DELAY_S: Final = 60
 FORGET_S: Final = 3600.0
-"""The wrong passwords of an address are forgotten so many seconds after the last one."""
+"""An address's failed attempts expire this many seconds after the last one."""
 REMEMBERED_SOURCES: Final = 1000
 
 
 class SignIns:
-    """Signs people in at one node."""
+    """Manages sign-ins and sessions on one node."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._wrong, self._lines = WrongPasswords(), LineLimit()
         self._links = LineLimit(MAX_LINKS)
         self._only_here: dict[str, SignedIn] = {}
-        """The sessions that began while the cluster had no majority. They can only read, and end with the password."""
+        """Sessions started while the cluster had no majority. They are read-only, and valid only as long as the
+        password."""
         self._waiting = 0
         self._checks = asyncio.Semaphore(SIMULTANEOUS_CHECKS)
         self._extensions = set[asyncio.Task[None]]()
 
     def caller(self, request: Request) -> Caller | None:
-        """Return the person in whose session the console sends this request, or None."""
+        """Return the user whose session token this console request carries, or None."""
         own, now_s = _session_of(request), self._context.wall_time_s()
         view = self._context.view
         known = view.sessions.get(own)
@@ -79,12 +80,12 @@ class SignIns:
         return person
 
     def count_link(self, caller: Caller) -> None:
-        """Count a request for a link. Raises Refused if the caller has made too many."""
+        """Count a request for a sign-in link. Raises Refused if the caller exceeds the rate limit."""
         if caller.role and self._links.admit((caller.name, caller.role), boot_time_s()) is None:
             raise Refused([error("too_many_links", caller=caller.name, most=MAX_LINKS)])
 
     async def sign_in(self, request: SignInRequest) -> SignInAnswer:
-        """Begin a session for a person who knows the password, or has a link. Raises Refused."""
+        """Start a session for a user with a valid password or link. Raises Refused."""
         session = session_text(secrets.token_urlsafe(SECRET_BYTES), request.source)
         own = sessions.hash_of(session)
         if request.code:
@@ -117,7 +118,7 @@ class SignIns:
         return self._begun(session, begun, "password")
 
     def _begun(self, session: str, begun: SignedIn, way: str, *, only_here: bool = False) -> SignInAnswer:
-        """Log that a session has begun, and return the answer for its person."""
+        """Log the sign-in and return its response."""
         self._log("info", "signed in", begun.name, source=begun.source, role=begun.role, way=way)
         return SignInAnswer(
             session=session, name=begun.name, role=begun.role, ends_s=begun.until_s, only_here=only_here
@@ -128,7 +129,7 @@ class SignIns:
             self._context.note(level, event, user=user, **fields, **counted)
 
     async def sign_out(self, request: Request) -> None:
-        """End the session in which the console sends this request."""
+        """End the session whose token this console request carries."""
         own = _session_of(request)
         self._only_here.pop(own, None)
         if own in self._context.view.sessions:
@@ -139,20 +140,20 @@ class SignIns:
             )
 
     async def _check_password(self, request: SignInRequest) -> Password:
-        """Return the record of the password, if the person knows it. Raises Refused."""
+        """Verify the password and return its record. Raises Refused."""
         self._demand_patience(request.source)
         if self._waiting >= MAX_WAITING:
             raise Refused([error("sign_in_delayed", where="password", seconds=1)])
         self._waiting += 1
         try:
             async with self._checks:
-                self._demand_patience(request.source)  # others from the same address have failed meanwhile
+                self._demand_patience(request.source)  # other attempts from this address may have failed
                 known = self._context.view.passwords.get(request.name.casefold())
                 expected = known.record.hash if known is not None else NOBODYS_HASH
                 is_right = await in_thread(is_password, request.password, expected)
         finally:
             self._waiting -= 1
-        # An unknown name is not logged, because it is often a password that was typed into the wrong field.
+        # Do not log an unknown name: it is often a password typed into the wrong field.
         name = known.record.name if known is not None else ""
         if known is not None and is_right:
             self._wrong.forgive(request.source, name)
@@ -173,7 +174,7 @@ class SignIns:
 
 
 def _session_of(request: Request) -> str:
-    """Return the hash of the session that a request names, or "" if it names none."""
+    """Return the hash of the request's session token, or "" if it has none."""
     header = request.headers.get("authorization", "")
     return sessions.hash_of(header.removeprefix(BEARER)) if header.startswith(BEARER) else ""
 
@@ -186,24 +187,23 @@ async def hashed(password: str) -> str:
 
 
 class WrongPasswords:
-    """Delays the attempts to sign in from an address that has sent wrong passwords.
+    """Applies exponential backoff to sign-ins from an address that has sent wrong passwords.
 
-    A name alone is never blocked: otherwise, anybody could lock an administrator out. The times come from a clock that
-    never jumps.
+    A name alone is never blocked, or anyone could lock out an administrator. Times come from a monotonic clock.
     """
 
     def __init__(self) -> None:
         self._by_source: dict[str, tuple[Counter[str], float]] = {}
-        """For each address: the wrong passwords by name, and the time of the last one. The oldest comes first."""
+        """Per address: the failed attempts by name, and the time of the last one. Oldest first."""
 
     def wait_s(self, source: str, now_s: float) -> float:
-        """Return how many seconds an address must still wait. Its wrong passwords for all names count together."""
+        """Return how many seconds an address must still wait. Its failures for all names count together."""
         by_name, last_s = self._by_source.get(source, (Counter[str](), now_s))
         beyond = by_name.total() - FREE_ATTEMPTS
         return max(last_s + min(1 << beyond, LONGEST_DELAY_S) - now_s, 0.0) if beyond > 0 else 0.0
 
     def add(self, source: str, name: str, now_s: float) -> None:
-        """Count a wrong password. `name` is empty if no person has the name that was typed."""
+        """Record a failed attempt. `name` is empty if there is no such user."""
         by_name, last_s = self._by_source.pop(source, (Counter[str](), now_s))
         if now_s - last_s >= FORGET_S:
             by_name.clear()
@@ -213,6 +213,6 @@ class WrongPasswords:
             del self._by_source[next(iter(self._by_source))]
 
     def forgive(self, source: str, name: str) -> None:
-        """Forget the wrong passwords for one name, because the right one came. Guesses for other names still count."""
+        """Clear one name's failed attempts after a successful sign-in. Those for other names still count."""
         if source in self._by_source:
             del self._by_source[source][0][name]

@@ -1,4 +1,4 @@
-"""Sends events over HTTP as server-sent events.
+"""Streams events as server-sent events (SSE).
 
 A client can resume after the last event that it received (design §7).
 """
@@ -16,19 +16,18 @@ from quorate.model.base import encode_all_fields
 from quorate.schema.events import Event
 
 KEEP_ALIVE_S: Final = 15.0
-"""The time between two comments in a stream without events, in seconds. The comments show both sides that the
-connection still works."""
+"""Interval of keepalive comments on an idle stream, in seconds. They show both sides that the connection works."""
 
 
 def format_event(event: Event) -> bytes:
-    """Return one event in the format of server-sent events."""
+    """Encode one event as a server-sent event."""
     return b"id: %s\nevent: %s\ndata: %s\n\n" % (event.id.encode(), event.kind.encode(), encode_all_fields(event))
 
 
 async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
-    """Yield one event after each change of the database. It names the groups that have changed.
+    """Yield an event that names the changed groups after each change in the store.
 
-    So a page that shows much of the cluster knows when to ask for it again. Changes that come together are one event.
+    It tells a page that shows much of the cluster when to reload. Simultaneous changes are coalesced into one event.
     """
     seen = bus.changes
     yield b": quorate changes\n\n"
@@ -47,11 +46,11 @@ async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
 async def event_stream(
     bus: EventBus, after: str | None, kinds: frozenset[str], idle_s: float | None
 ) -> AsyncIterator[bytes]:
-    """Yield every event after the id `after`, until the client disconnects or the service stops.
+    """Yield every event after the id `after`, until the client disconnects or the daemon stops.
 
-    `kinds` selects kinds of events. If `kinds` is empty, events of all kinds are sent. If no such event comes for
-    `idle_s` seconds, the stream ends. Without `after`, the stream begins with the present position, so that a client
-    can resume even if it has not received any event.
+    `kinds` filters the events; empty means all. The stream closes after `idle_s` seconds without a matching event.
+    Without `after`, the stream starts with the current position, so that a client can resume even if it has received no
+    event.
     """
     clock = asyncio.get_running_loop()
     idle_since_s = clock.time()

@@ -1,10 +1,10 @@
-"""Turns answers of the REST API into the text that the command line prints.
+"""Renders API responses as the text that the CLI prints.
 
-People get this text with `curl`. The command line asks for this text in status commands, because it then needs no
-library (`quorate.start`).
+Users can get this text with `curl`. The CLI requests it for status commands, so that it need not import any library
+(`quorate.start`).
 
-A thread makes the text, because the event loop of the service must not stop. The length of the text is limited, because
-the thread slows the event loop down.
+Rendering runs in a thread, because the daemon's event loop must not block. The length is limited, because the thread
+still slows the event loop.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quoted
 
 MAX_OBJECTS: Final = 500
-"""The largest number of groups or resources in a list that is returned as text."""
+"""Maximum number of groups or resources in a list that is returned as text."""
 MAX_CHARACTERS: Final = 64 << 10
 MAX_WIDTH: Final = 1000
 
 
 def accepted_width(accepted: str) -> int | None:
-    """Return the width of the terminal for which a caller accepts text. `accepted` is the header `Accept`.
+    """Return the terminal width requested in the `Accept` header `accepted`.
 
-    0 means text without colours, and None means JSON. Raise Refused if the width is wrong.
+    0 means text without colors, and None means JSON. Raise Refused if the width is invalid.
     """
     kind, _, parameter = accepted.partition(",")[0].replace(" ", "").casefold().partition(";")
     if kind != "text/plain":
@@ -39,9 +39,9 @@ def accepted_width(accepted: str) -> int | None:
 
 
 def check_length(path: str, view: ClusterView, limit: int | None) -> None:
-    """Raise Refused if the list at this path is certainly too long for text. `limit` is that of the request.
+    """Raise Refused if the list at this path is certain to be too long for text. `limit` is the request's.
 
-    After the refusal, the caller asks for JSON. Without this check, the service would make the same long list twice.
+    The caller then requests JSON. Without this early check, the daemon would build the long list twice.
     """
     objects = {
         "/v1/cluster": len(view.stored_groups),
@@ -53,7 +53,7 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
 
 
 def text_of(value: Value, width: int) -> bytes:
-    """Return a view as text. Raise Refused if this view has no form as text, or if the text is too long."""
+    """Render a view as text. Raise Refused if it has no text form or is too long."""
     from quorate.output.render import coloured_text, plain_lines
     from quorate.output.views import NoPage, page_of
 

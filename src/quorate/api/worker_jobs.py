@@ -1,4 +1,4 @@
-"""The jobs that the REST application gives to a worker process (decision 0301)."""
+"""The jobs that the REST application runs in a worker process (decision 0301)."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _VERBS: Final = {"PUT": "set", "POST": "create", "PATCH": "change", "DELETE": "d
 
 
 class RawRequest(LocalValue):
-    """A request whose role and size are checked, and whose body is not parsed yet. `route` is an index of `ROUTES`."""
+    """An authorized, size-checked request whose body is not parsed yet. `route` is an index into `ROUTES`."""
 
     route: int
     caller: Caller
@@ -43,7 +43,7 @@ class RawRequest(LocalValue):
 
 
 def respond(context: Context, request: RawRequest) -> bytes:
-    """Return the body of the response to a request that changes nothing. Raises Refused or TemporarilyRefused."""
+    """Return the response body for a read-only request. Raises Refused or TemporarilyRefused."""
     try:
         answer = asyncio.run(_handle(context, request))
     except Refused as refused:
@@ -68,7 +68,7 @@ async def _ask_nobody(node: NodeSpec, path: str, body: bytes, /, limit_s: float 
 def preview_response(
     context: ReadContext, route_index: int, done: Value, changed_view: ClusterView, *, has_changes: bool
 ) -> ChangeResponse:
-    """Return the response to a change that was only previewed."""
+    """Return the response for a previewed change."""
     assert isinstance(done, ChangeResult)
     route = ROUTES[route_index]
     parts = [part for part in route.path.split("/")[2:] if not part.startswith("{")]
@@ -87,9 +87,9 @@ def preview_response(
 
 
 def _digest(preview: Preview) -> str:
-    """Return a hash of the effects, without reasons and measured times.
+    """Hash the effects, excluding reasons and measured times.
 
-    The reasons can contain the reason of the request, and the times can change at any moment.
+    The reasons can contain the request's reason, and the times can change at any moment.
     """
     steps = tuple(replace(step, why=(), reason_data=(), away_ms=0) for step in preview.steps)
     unserved, waiting = (
@@ -101,6 +101,6 @@ def _digest(preview: Preview) -> str:
 
 def openapi_description() -> bytes:
     """Return the OpenAPI document."""
-    from importlib import metadata  # it loads 30 modules, which the service does not need
+    from importlib import metadata  # loads 30 modules that the daemon does not need
 
     return encode(openapi(metadata.version("quorate")))

@@ -1,1 +1,1 @@
-"""The program `./demo`, which shows on real nodes how a failover cluster reacts to failures."""
+"""The `./demo` program, which shows on real nodes how a failover cluster reacts to failures."""

@@ -1,7 +1,7 @@
-"""Run the program `./demo`, which shows on real nodes how a failover cluster reacts to failures.
+"""The entry point of `./demo`, which shows on real nodes how a failover cluster reacts to failures.
 
-The demo prints a timeline of its steps. This module defines the steps for three nodes, and reads the command line. The
-exit status is 0 only if every check of the demo has passed.
+The demo prints a timeline of its steps. This module defines the steps for three nodes and parses the command line. The
+exit status is 0 only if every check passed.
 """
 
 from __future__ import annotations
@@ -34,20 +34,20 @@ SILENCE_S = 10.0
 
 
 class ThreeNodes(WebServerDemo):
-    """Defines the steps of the demo with three nodes, which all have a vote."""
+    """The demo with three voting nodes."""
 
     left_out = "the virtual IP and the network outage"
 
     @override
     def steps(self) -> None:
-        """Let nodes and programs fail one after the other, and measure the effect of each failure."""
+        """Fail nodes and programs one after another, and measure the effect of each failure."""
         scenario, lab = self.scenario, self.scenario.lab
         first = scenario.owner().name
         self.step(f"{first}, the owner of the group, loses power", lambda: lab.power_off(first), limit_ms=self.bound_ms)
         self.step(
             f"{first} starts again, and the group returns to it",
             lambda: self.power_on_and_wait(first),
-            limit_ms=2 * SLACK_MS,  # the node is still starting, and uses the processors
+            limit_ms=2 * SLACK_MS,  # the node is still starting, and uses the CPUs
         )
         self.step(
             "the group is moved to node3", lambda: self.cli("group", "move", GROUP, "--to", "node3"), limit_ms=SLACK_MS
@@ -95,7 +95,7 @@ class ThreeNodes(WebServerDemo):
 
 
 def _interrupted(number: int, _: object) -> NoReturn:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # a second Ctrl-C would leave half of the lab
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # a second Ctrl-C would leave a half-removed lab
     sys.exit(128 + number)  # the exception also removes the lab
 
 

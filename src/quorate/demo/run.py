@@ -1,7 +1,6 @@
-"""Run a demo: start a real cluster, cause failures step by step, print a timeline, and check each step.
+"""Runs a demo: starts a real cluster, injects failures step by step, prints a timeline and checks each step.
 
-`demo.__main__` and `demo.two_nodes` define the steps. The prober, not this module, measures how long the
-service is interrupted.
+`demo.__main__` and `demo.two_nodes` define the steps. The prober, not this module, measures the downtime.
 """
 
 from __future__ import annotations
@@ -21,19 +20,19 @@ from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
 
 SLACK_MS = 1000.0
-"""Milliseconds that an interruption may last longer than the takeover bound, because one computer runs all nodes."""
+"""How far an outage may exceed the takeover bound, in milliseconds, because one host runs all nodes."""
 
 LAB = "demo"
 
 
 class Demo:
-    """A demo with its lab, its timeline and its failed checks. A subclass defines what happens."""
+    """A demo with its lab, its timeline and its failed checks. A subclass defines the steps."""
 
     nodes = 3
     quorum = ""
     systemd = False
     left_out = ""
-    """The scenes that a lab on loopback cannot show."""
+    """The parts of the demo that a loopback lab cannot show."""
 
     def __init__(self, profile: str) -> None:
         self.began = time.monotonic()
@@ -49,35 +48,35 @@ class Demo:
         raise NotImplementedError
 
     def say(self, text: str) -> None:
-        """Print a line of the demo's timeline, with the time since the beginning."""
+        """Print a timeline line, with the time since the start."""
         say(f"{time.monotonic() - self.began:6.1f} s  {text}")
 
     def check(self, what: str, *, held: bool) -> None:
-        """Print if a check has passed. If not, add the check to the list of failures."""
+        """Print whether a check passed, and record it if it failed."""
         if not held:
             self.failures.append(what)
         say(f"            {'PASS' if held else 'FAIL'}  {what}")
 
     def read_takeover_bound(self) -> None:
-        """Calculate how long an interruption may last if a node fails, and print this."""
+        """Compute and print the maximum downtime after a node failure."""
         bound_s = self.scenario.ask("status").get("takeover_bound_s")
         bound_ms = (bound_s if isinstance(bound_s, float) else 0.0) * 1000
         self.bound_ms = bound_ms + SLACK_MS
         self.say(f"all nodes are up; if a node fails, its groups start on another node after at most {bound_ms:.0f} ms")
 
     def running_node(self) -> str:
-        """Return the name of a node that has power."""
+        """Return the name of a node that is powered on."""
         lab = self.scenario.lab
         return next(m.name for m in lab.plan.node_machines if lab.backend.is_on(m))
 
     def cli(self, *words: str) -> float:
-        """Run a command on a node that has power. Return the boot time at which it began."""
+        """Run a command on a node that is powered on. Return the boot time at which it started."""
         began_s = boot_time_s()
         self.scenario.cli(self.running_node(), *words)
         return began_s
 
     def restart_all_nodes(self) -> None:
-        """Start every node that does not run, and wait until all nodes vote."""
+        """Start every node that is not running, and wait until all nodes vote."""
         lab = self.scenario.lab
         for machine in lab.plan.node_machines:
             if not processes_by_role(lab.backend.processes(machine)):
@@ -86,13 +85,13 @@ class Demo:
 
 
 class WebServerDemo(Demo):
-    """Runs a demo with one group, which has a web server. A subclass defines the number of nodes and the steps."""
+    """A demo with one group that runs a web server. A subclass defines the number of nodes and the steps."""
 
     preferred = "node2"
     """The preferred owner of the demo's group."""
 
     def step(self, title: str, act: Callable[[], float | None], *, limit_ms: float, changes: bool = True) -> None:
-        """Run one step of the demo. Print how long each phase took, and how long the service was interrupted."""
+        """Run one step of the demo. Print the duration of each phase, and the downtime."""
         say("")
         self.say(title)
         began_s = boot_time_s()
@@ -118,7 +117,7 @@ class WebServerDemo(Demo):
         self.check("the service answers again", held=bool(result.node_after))
 
     def _explanation(self) -> list[str]:
-        """Return the lines in which the cluster explains why the group is on its present node."""
+        """Return the cluster's explanation of why the group is on its current node."""
         explanation = self.scenario.cli(self.running_node(), "explain", "group", GROUP).strip().splitlines()
         until = next(
             (number for number, line in enumerate(explanation) if line.startswith(("Other nodes", "Nodes"))),
@@ -130,7 +129,7 @@ class WebServerDemo(Demo):
 
     @override
     def run(self) -> None:
-        """Start the cluster, run all steps of the demo, and check that two nodes never answered at the same time."""
+        """Start the cluster, run all steps, and check that two nodes never responded at the same time."""
         scenario = self.scenario
         scenario.bring_up()
         self.read_takeover_bound()
@@ -149,10 +148,7 @@ class WebServerDemo(Demo):
         raise NotImplementedError
 
     def power_on_and_wait(self, name: str) -> float:
-        """Switch a node on, and wait until the group answers from this node.
-
-        Return the time at which the wait began.
-        """
+        """Power on a node, and wait until it serves the group. Return the time at which the wait started."""
         self.scenario.lab.power_on(name, program=python_module("quorate"))
         before = boot_time_s()
         self.scenario.until(f"the group answers from {name} again", lambda: self.scenario.answering() == name, 30.0)

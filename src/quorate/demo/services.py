@@ -1,17 +1,16 @@
-"""Define `./demo --services`: three machines with systemd, and five services that clients use without a pause.
+"""Defines `./demo --services`: three machines with systemd, and five services under continuous client load.
 
 | Group | Resource | Type |
 |---|---|---|
 | web | nginx | a systemd unit |
-| db | PostgreSQL, with its data on a folder that all machines share | an OCF agent |
-| site | a web server for the files of a folder | the type that docs/howto/write-a-resource-type.md builds |
+| db | PostgreSQL, with its data in a directory that all machines share | an OCF agent |
+| site | a web server for the files in a directory | the type that docs/howto/write-a-resource-type.md builds |
 | orders | PostgreSQL, with its data on a disk that moves with the group | Generic Application, File System |
-| files | a folder on another such disk, to which a client writes | NFS Share, File System |
+| files | a directory on another such disk, to which a client writes | NFS Share, File System |
 
-The groups with a disk start elsewhere only after proof that the lost machine is off. So there is a fence device: the
-power switch of the lab.
+Groups with a disk fail over only after the lost machine is fenced. The fence device is the lab's power switch.
 
-Quorate is installed on the machines from its Debian package. Clients use each service at the address of its group.
+Quorate is installed on the machines from its Debian package. Clients use each service at its group's virtual IP.
 """
 
 from __future__ import annotations
@@ -54,29 +53,29 @@ WRITE: Final = "insert into written (node) values (trim(pg_read_file('/etc/hostn
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """A service of the demo: its group, the last number of its address, its port, and how the prober uses it."""
+    """A service of the demo: its group, the last octet of its address, its port, and how it is probed."""
 
     group: str
     what: str
     number: int
     port: int
     start_ms: float
-    """Milliseconds that the service itself may need for its start, while other services start, too."""
+    """Milliseconds that the service itself may take to start, while other services are also starting."""
     probe: tuple[str, ...] = ("--every-ms", "20")
     prober: str = "quorate.lab.probes.prober"
     threshold_ms: float = outages.THRESHOLD_MS
-    """Gaps between two answers that are not longer do not count as an interruption."""
+    """Gaps between two responses up to this length do not count as an outage."""
 
     @property
     def address(self) -> str:
-        """Return the address of the group."""
+        """Return the group's virtual IP."""
         return f"10.77.9.{self.number}"
 
 
 WEB: Final = Service("web", "nginx, a systemd unit", 101, 80, 1000.0)
 QUERY: Final = ("--every-ms", "100", "--limit-ms", "500", "--query", WRITE)
 WRITE_THRESHOLD_MS: Final = 300.0
-"""A client that writes to a disk sends fewer requests than others, and waits longer for each answer."""
+"""A client that writes to disk sends fewer requests than others, and waits longer for each response."""
 DATABASE: Final = Service(
     "db", "PostgreSQL, by its OCF agent", 102, 5432, 8000.0, QUERY, threshold_ms=WRITE_THRESHOLD_MS
 )
@@ -85,7 +84,7 @@ ORDERS: Final = Service(
     "orders", "PostgreSQL on a disk that moves", 104, 5433, 5000.0, QUERY, threshold_ms=WRITE_THRESHOLD_MS
 )
 GRACE_S: Final = 5
-"""The grace period of the NFS share. The client of the demo cannot claim its open file again, so it has to wait."""
+"""The NFS grace period. The demo's client cannot reclaim its open file, so it has to wait."""
 RECORD: Final = "/srv/files/public/record"
 FILES: Final = Service(
     "files",
@@ -102,13 +101,13 @@ SERVICES: Final = (WEB, DATABASE, SITE, *ON_DISKS)
 
 
 class Services(Demo):
-    """Runs the demo with three services on machines with systemd."""
+    """The demo with five services on machines with systemd."""
 
     systemd = True
 
     @override
     def run(self) -> None:
-        """Install the machines, start the services, let them fail, and check what clients notice."""
+        """Install the machines, start the services, inject failures, and check what clients notice."""
         scenario = self.scenario
         self._install()
         scenario.bring_up()
@@ -116,7 +115,7 @@ class Services(Demo):
         with ExitStack() as stack:
             self._set_up_disks(stack)
             self._create_groups()
-            for machine in scenario.lab.plan.node_machines:  # a power loss must not take the installation away
+            for machine in scenario.lab.plan.node_machines:  # the installation must survive a power loss
                 self._shell(machine.name, f"sync --file-system / {SHARED_POINT}")
             for service in SERVICES:
                 target = f"{service.address}:{service.port}"
@@ -143,7 +142,7 @@ class Services(Demo):
     # ---------------------------------------------------------------- start
 
     def _install(self) -> None:
-        """Build the Debian package, and install it and the settings of the services on every machine."""
+        """Build the Debian package, and install it and the services' configuration on every machine."""
         lab = self.scenario.lab
         self.say("three machines with systemd have started; building the Debian package")
         shared = lab.folder / SHARED_FOLDER
@@ -159,7 +158,7 @@ class Services(Demo):
         self.say("Quorate is installed on all machines")
 
     def _set_up_disks(self, stack: ExitStack) -> None:
-        """Connect two disks with all machines, and a power switch that can switch each machine off."""
+        """Attach two disks to all machines, and set up a power switch that can fence each machine."""
         lab = self.scenario.lab
         self.binaries = self._shell("node1", MAKE_DATABASE).split()[-1]
         self.disks = SharedDisks(lab, [service.group for service in ON_DISKS])
@@ -189,7 +188,7 @@ class Services(Demo):
             self._query(service, MAKE_TABLE)
 
     def _create_group(self, service: Service, type_name: str, *settings: str) -> None:
-        """Create a group with a service, its address, and its disk if there is one."""
+        """Create a group with a service, its virtual IP, and its disk if it has one."""
         group, needs = service.group, list[str]()
         address = (f"address={service.address}", "prefix_length=24")
         self.cli("group", "create", group, "--preferred", "node2")
@@ -220,7 +219,7 @@ class Services(Demo):
     # ---------------------------------------------------------------- steps
 
     def _step(self, title: str, act: Callable[[], float], services: tuple[Service, ...], limit_ms: float) -> None:
-        """Cause a failure, wait until all services answer again, and print how long each one was interrupted."""
+        """Inject a failure, wait until all services respond again, and print the downtime of each."""
         say("")
         self.say(title)
         before = self._owners()
@@ -283,7 +282,7 @@ class Services(Demo):
         return outages.read(self._record(service))
 
     def _answers_since(self, service: Service, began_s: float) -> bool:
-        """Return True if the service answers, and a failure since this time is over or had no effect."""
+        """Return True if the service responds, and any failure since this time is over or had no effect."""
         probes = outages.between(self._probes(service), began_s * 1000, boot_time_s() * 1000)
         return len(probes) > 20 and all(probe.ok for probe in probes[-5:])
 

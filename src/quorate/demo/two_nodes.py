@@ -1,4 +1,4 @@
-"""Define the steps of `./demo --two-nodes`, which runs two nodes with a quorum storage."""
+"""Defines the steps of `./demo --two-nodes`, which runs two nodes with a quorum storage."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
 CLAIM_MS = 600.0
-"""Milliseconds in addition to the takeover bound, because a node must first claim the storage and start its member."""
+"""Milliseconds on top of the takeover bound, because a node must first claim the storage and start its etcd member."""
 COLD_MS = 15_000.0
-"""The most milliseconds until the group runs again after both nodes have lost power and one of them has started."""
+"""Maximum milliseconds for a cold start: both nodes lose power, one starts, and the group runs again."""
 
 
 class TwoNodes(WebServerDemo):
-    """Defines the steps of the demo with two nodes and a quorum storage that both nodes reach."""
+    """The demo with two nodes and a quorum storage that both can reach."""
 
     nodes = 2
     quorum = "directory"
@@ -24,11 +24,11 @@ class TwoNodes(WebServerDemo):
 
     @override
     def steps(self) -> None:
-        """Cause the failures of this demo one after the other, and measure the effect of each failure.
+        """Inject this demo's failures one after another, and measure the effect of each.
 
         First, the node that runs the group and controls the quorum storage loses power. Then both nodes lose power, and
-        the node with the older data starts first. At the end, the storage is missing for a while, and one network is
-        cut.
+        the one with older data starts first. Finally, the storage is unavailable for a while, and one network is
+        partitioned.
         """
         lab = self.scenario.lab
         owner = self.move_group_to_storage()
@@ -64,17 +64,17 @@ class TwoNodes(WebServerDemo):
     # ---------------------------------------------------------------- actions
 
     def move_group_to_storage(self) -> str:
-        """Move the group to the node that controls the quorum storage. Return the name of this node."""
+        """Move the group to the node that controls the quorum storage. Return that node's name."""
         holder = self.holder()
         if self.scenario.owner().name != holder:
             self.cli("group", "move", GROUP, "--to", holder, "--wait")
         return holder
 
     def start_stale_node(self, owner: str, other: str) -> None:
-        """Let a node with old data start alone, to check that no data are lost.
+        """Start a node with stale data alone, to check that no data is lost.
 
-        While the node `other` is off, the node `owner` writes to the database. Then `owner` loses power, too, and
-        `other` starts alone.
+        While `other` is off, `owner` writes to the cluster database. Then `owner` also loses power, and `other` starts
+        alone.
         """
         lab = self.scenario.lab
         self.say(f"{other} loses power, and then a group is created")
@@ -99,10 +99,7 @@ class TwoNodes(WebServerDemo):
         lab.power_on(owner, program=PROGRAM)
 
     def interrupt_storage(self) -> float:
-        """Take the quorum storage away from both nodes, and give it back.
-
-        Without the storage, two votes of three are left.
-        """
+        """Take the quorum storage away from both nodes, and give it back. Without it, two of three votes remain."""
         lab = self.scenario.lab
         began_s = boot_time_s()
         for machine in lab.plan.node_machines:
@@ -120,7 +117,7 @@ class TwoNodes(WebServerDemo):
         return str(self.scenario.ask("quorum", "show")["holder"])
 
     def up(self) -> set[str]:
-        """Return the names of the nodes that are up, according to any node that answers."""
+        """Return the names of the nodes that are up, according to any node that responds."""
         try:
             nodes = self.scenario.ask("node", "list")["nodes"]
         except LabError:

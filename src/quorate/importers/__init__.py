@@ -1,1 +1,1 @@
-"""Turn the configuration of other cluster software into a configuration file (decision 0193)."""
+"""Converts the configuration of other cluster software into a configuration file (decision 0193)."""

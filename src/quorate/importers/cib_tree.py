@@ -1,7 +1,7 @@
-"""Read the XML of a Pacemaker configuration (CIB), with the line of each element.
+"""Parses the XML of a Pacemaker configuration (CIB), keeping each element's line number.
 
-The file can come from anybody. Document types and entities are refused, because they could make a small file huge, or
-read other files. The tree has a limited depth.
+The file is untrusted. DTDs and entities are rejected, because they allow entity expansion attacks and reading other
+files. The nesting depth is limited.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quorate.model.problems import Refused, error
 from quorate.model.secret_rule import is_secret_name, secrets_in_text
 
 MAX_DEPTH: Final = 40
-"""The largest depth of elements in each other. A CIB has about 12."""
+"""Maximum nesting depth. A CIB has about 12 levels."""
 CONTAINERS: Final = frozenset(
     {
         *("configuration", "crm_config", "nodes", "resources", "constraints", "fencing-topology", "alerts", "acls"),
@@ -23,13 +23,13 @@ CONTAINERS: Final = frozenset(
         *("cluster_property_set", "instance_attributes", "meta_attributes", "utilization"),
     }
 )
-"""The elements that mean nothing by themselves. The report names what is in them."""
+"""Elements with no meaning of their own. The report lists their contents instead."""
 WITHOUT_EFFECT: Final = frozenset({"id", "description"})
-"""The attributes that every element can have, and that change nothing."""
+"""Attributes that any element can have, and that have no effect."""
 
 
 class Element(Tracked):
-    """One element of the CIB. It remembers which of its attributes the importer has asked for."""
+    """One element of the CIB. It tracks which of its attributes the importer has read."""
 
     def __init__(self, tag: str, attributes: dict[str, str], line: int, parent: Element | None = None) -> None:
         super().__init__(line)
@@ -40,12 +40,12 @@ class Element(Tracked):
             self.accept()
 
     def take(self, name: str, default: str = "") -> str:
-        """Return an attribute. The caller must handle every value that the attribute can have."""
+        """Return an attribute and mark it as read. The caller must handle every possible value."""
         self._asked.add(name)
         return self._attributes.get(name, default)
 
     def allow(self, name: str, *values: str) -> None:
-        """Accept an attribute if it has one of these values. With another value, it is reported."""
+        """Mark an attribute as read if it has one of these values. Any other value is reported."""
         if self._attributes.get(name) in values:
             self._asked.add(name)
 
@@ -58,14 +58,14 @@ class Element(Tracked):
         return next(iter(self.all(tag)), Element(tag, {}, self.line, self))
 
     def walk(self) -> Iterator[Element]:
-        """Yield the element and everything inside it."""
+        """Yield the element and all its descendants."""
         yield self
         for child in self.children:
             yield from child.walk()
 
     @property
     def title(self) -> str:
-        """The tag and the name of the element, or NAME=VALUE."""
+        """The element's tag and name, or NAME=VALUE."""
         given = self._attributes
         if self.tag == "nvpair" and "name" in given:
             return _shown(given["name"], given.get("value", ""))
@@ -75,7 +75,7 @@ class Element(Tracked):
 
     @property
     def holder(self) -> str:
-        """The title of the nearest element around this one that is no container."""
+        """The title of the nearest ancestor that is not a container."""
         around = self.parent
         if around is None or around.tag == "configuration":
             return "the cluster"
@@ -88,7 +88,7 @@ class Element(Tracked):
         return self.children
 
     def unread_details(self) -> list[str]:
-        """Return the attributes that nobody has taken or allowed."""
+        """Return the attributes that were neither taken nor allowed."""
         return [_shown(name, value) for name, value in self._attributes.items() if name not in self._asked]
 
 
@@ -101,7 +101,7 @@ class _Unsafe(Exception):
 
 
 def read_cib(data: bytes) -> Element:
-    """Return the element `configuration` of a CIB. Raise Refused if the file is no CIB."""
+    """Parse a CIB and return its `configuration` element. Raise Refused if the file is not a CIB."""
     parser = expat.ParserCreate()
     root = Element("", {}, 0)
     stack = [root]

@@ -1,4 +1,4 @@
-"""Read the named values of a CIB, with the precedence that Pacemaker gives them."""
+"""Reads the name-value pairs of a CIB, with Pacemaker's precedence rules."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
 
 ALWAYS: Final = 1_000_000
-"""The score that means always in Pacemaker (INFINITY)."""
+"""Pacemaker's score INFINITY."""
 TRUE: Final = ("true", "on", "yes", "y", "1")
 FALSE: Final = ("false", "off", "no", "n", "0")
 
 
 class Pair(NamedTuple):
-    """A name with its value, and their element. The report lists the element unless somebody accepts it."""
+    """An nvpair and its element. The report lists the element unless it is accepted."""
 
     name: str
     value: str
@@ -24,7 +24,7 @@ class Pair(NamedTuple):
 
     @property
     def truth(self) -> bool | None:
-        """The value as a truth value, or None if it is none."""
+        """The value as a boolean, or None if it is not one."""
         return read_truth(self.value)
 
 
@@ -32,7 +32,7 @@ Pairs = dict[str, Pair]
 
 
 def pairs(report: ImportReport, tag: str, *holders: Element) -> Pairs:
-    """Return the values in the sets of this kind, by name. Sets that depend on a rule are reported.
+    """Return the nvpairs in the sets with this tag, by name. Sets that depend on a rule are reported.
 
     If a name occurs several times, the first holder wins. Within a holder, the first set with the highest score wins.
     """
@@ -59,12 +59,12 @@ def _precedence(report: ImportReport, values: Element) -> int:
 
 
 def read_truth(text: str) -> bool | None:
-    """Return a truth value of Pacemaker. Return None for other texts."""
+    """Parse a Pacemaker boolean. Return None if it is invalid."""
     return True if text.lower() in TRUE else False if text.lower() in FALSE else None
 
 
 def read_score(text: str) -> int | None:
-    """Return a score of Pacemaker as a number between -ALWAYS and ALWAYS. Return None for other texts."""
+    """Parse a Pacemaker score into a number from -`ALWAYS` to `ALWAYS`. Return None if it is invalid."""
     found = re.fullmatch(r"([+-]?)(INFINITY|[0-9]{1,15})", text)
     if found is None:
         return None

@@ -1,4 +1,4 @@
-"""Collect groups and resources while a foreign configuration is read, until all rules between them are known."""
+"""Mutable drafts of groups and resources, kept until all constraints between them are known."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _UNIT_MS: Final = {
 
 
 class DraftResource(MutableState):
-    """A resource that gets more dependencies later."""
+    """A resource whose dependencies are still being collected."""
 
     type: str
     properties: Settings = {}
@@ -47,22 +47,22 @@ class DraftGroup(MutableState):
     """A group whose members, nodes and dependencies are still being collected."""
 
     source: Part
-    """The part of the source at which the report says what concerns the whole group."""
+    """The source part under which the report lists what concerns the whole group."""
     members: list[str] = []
     settings: Settings = {}
     scores: dict[str, int] = {}
-    """How much the group prefers each node."""
+    """The group's preference score for each node."""
     stickiness: int = 0
-    """How much the group prefers to stay where it is, on the same scale as `scores`."""
+    """The group's preference for staying where it is, on the same scale as `scores`."""
     banned: set[str] = set()
     demand: Counter[str] = field(default_factory=Counter)
     waits_for: list[str] = []
     classes: dict[str, list[str]] = {}
-    """The affinity and anti-affinity classes, by the names of their settings."""
+    """The affinity and anti-affinity classes, by setting name."""
     needs: dict[str, list[str]] = {}
-    """The checks, labels and copies that the group needs, by the names of their settings."""
+    """The checks, labels and instances that the group needs, by setting name."""
     unlabelled: set[str] = set()
-    """The banned nodes that lack a label of the group, so that possible owners need not exclude them."""
+    """The banned nodes that lack one of the group's labels, so possible owners need not exclude them."""
 
     def need(self, setting: str, *names: str) -> None:
         """Add names to `needs_checks`, `needs_labels` or `needs_copy_of`."""
@@ -70,20 +70,20 @@ class DraftGroup(MutableState):
 
 
 class Names:
-    """Gives names to the objects of one kind. Names that differ in the source differ in the result, too."""
+    """Allocates unique names for one kind of object. Distinct names in the source stay distinct."""
 
     def __init__(self) -> None:
         self._given: set[str] = set()
 
     def keep(self, wanted: str, report: ImportReport, source: Part) -> str:
-        """Return the name for an object that has a name in the source. Report it if the name must change."""
+        """Allocate a name for an object that has one in the source. Report it if the name must change."""
         name = self.invent(wanted)
         if name != wanted:
             report.differs(source, warning("import_renamed", source=source.title, name=name))
         return name
 
     def invent(self, wanted: str) -> str:
-        """Return a name that Quorate accepts, and that no other object has, whatever its case."""
+        """Allocate a valid name that is unique, ignoring case."""
         base = usable_name(wanted)
         names = itertools.chain([base], (f"{base[:55]}-{number}" for number in itertools.count(2)))
         name = next(name for name in names if name.casefold() not in self._given)
@@ -103,13 +103,13 @@ class Drafts(MutableState):
     check_names: Names = field(default_factory=Names)
 
     def group_of(self, resource: str) -> str:
-        """Return the name of the group that has the resource."""
+        """Return the name of the group that contains the resource."""
         return next(name for name, group in self.groups.items() if resource in group.members)
 
     def merge(self, group: str, into: str) -> None:
-        """Put everything of a group into another one, because the two must run on the same node.
+        """Merge a group into another, because the two must run on the same node.
 
-        Groups get their classes, and the groups that they wait for, only after the last merge.
+        Classes and group dependencies are assigned only after the last merge.
         """
         if group == into:
             return
@@ -126,19 +126,19 @@ class Drafts(MutableState):
             left.scores[node] = left.scores.get(node, 0) + score
 
     def needs(self, resource: str, other: str) -> bool:
-        """Return True if a resource depends on another one, directly or through others."""
+        """Return True if a resource depends on another, directly or transitively."""
         return other in reachable(
             resource, lambda at: [*self.resources[at].depends_on, *self.resources[at].starts_after]
         )
 
     def waits(self, group: str, other: str) -> bool:
-        """Return True if a group waits for another one, directly or through others."""
+        """Return True if a group waits for another, directly or transitively."""
         return other in reachable(
             group, lambda at: [*self.groups[at].waits_for, *self.groups[at].needs.get("needs_copy_of", ())]
         )
 
     def entries(self, nodes: list[str]) -> dict[str, GroupEntry]:
-        """Return the groups as a configuration file has them. `nodes` has the names of all nodes."""
+        """Return the groups as configuration file entries. `nodes` lists all node names."""
         return {name: self._entry(group, nodes) for name, group in self.groups.items()}
 
     def _entry(self, group: DraftGroup, nodes: list[str]) -> GroupEntry:
@@ -167,7 +167,7 @@ class Drafts(MutableState):
 
 
 def reachable(start: str, following: Callable[[str], list[str]]) -> set[str]:
-    """Return `start`, and all names that follow it directly or through others."""
+    """Return `start` and all names that are transitively reachable from it."""
     waiting, seen = [start], set[str]()
     while waiting:
         at = waiting.pop()
@@ -178,16 +178,16 @@ def reachable(start: str, following: Callable[[str], list[str]]) -> set[str]:
 
 
 def usable_name(name: str) -> str:
-    """Return a name that Quorate accepts. Other characters become hyphens."""
+    """Return a valid Quorate name. Invalid characters become hyphens."""
     return _UNUSABLE.sub("-", name).strip("._-")[:63].rstrip("._-") or "unnamed"
 
 
 def milliseconds(text: str) -> int | None:
-    """Return a time such as `20s`, `2min` or `30` (seconds) in milliseconds. Return None for other texts."""
+    """Parse a duration such as `20s`, `2min` or `30` (seconds) into milliseconds. Return None if invalid."""
     found = _TIME.fullmatch(text.strip())
     return round(float(found[1]) * _UNIT_MS[(found[2] or "s").lower()]) if found else None
 
 
 def whole_number(text: str) -> int | None:
-    """Return a number without a sign. Return None for other texts."""
+    """Parse an unsigned integer. Return None if it is invalid."""
     return int(text) if re.fullmatch(r"[0-9]{1,15}", text) else None

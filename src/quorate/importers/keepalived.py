@@ -1,7 +1,7 @@
-"""Turn the addresses in a keepalived.conf into groups of a configuration file.
+"""Converts the virtual IPs in a keepalived.conf into groups of a configuration file.
 
-A vrrp_instance becomes a group, with one resource for each address. A vrrp_sync_group becomes one group, because its
-instances always run together. The scripts and interfaces that keepalived tracks become checks.
+A vrrp_instance becomes a group with one resource per address. A vrrp_sync_group becomes one group, because its
+instances always run together. Tracked scripts and interfaces become checks.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ PROTOCOL_VALUES: Final = {
     *("vrrp_garp_interval", "vrrp_gna_interval", "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "lvs_id"),
     "max_auto_priority",
 }
-"""Statements with one value that concern only the protocol of keepalived. Nodes of Quorate have their own."""
+"""Single-value statements that concern only keepalived's protocol. Quorate's nodes have their own."""
 PROTOCOL_FLAGS: Final = {
     *("vmac_xmit_base", "accept", "native_ipv6", "vrrp_skip_check_adv_addr", "enable_script_security"),
 }
-"""Such statements without a value."""
+"""Statements without a value that concern only keepalived's protocol."""
 FAILBACK: Final = ("auto_failback_type", "failback_stable_s")
 ROUTE_TYPE: Final = "ocf:heartbeat:Route"
 ROUTE_WORDS: Final = {
@@ -39,15 +39,15 @@ ROUTE_WORDS: Final = {
     "src": "source",
     "table": "table",
 }
-"""The parameters of this agent, by the words in a route."""
+"""The parameters of the Route agent, by route keyword."""
 MOST_DELAY_S: Final = 1000
-"""The largest preempt_delay that keepalived allows."""
+"""The maximum preempt_delay that keepalived allows."""
 
 
 def import_keepalived(text: str, name: str) -> Imported:
-    """Return the configuration file for a keepalived.conf, with a report. Raise Refused.
+    """Return the configuration file for a keepalived.conf, with a report. Raises Refused.
 
-    `name` is the name of the file.
+    `name` is the file's name.
     """
     root = read_statements(text)
     report = ImportReport(root)
@@ -75,7 +75,7 @@ def import_keepalived(text: str, name: str) -> Imported:
 
 
 def _add_instance(drafts: Drafts, instance: Statement, tracking: Tracking) -> str:
-    """Add a group with the addresses of an instance, and return its name. Return "" if there is no address."""
+    """Add a group with an instance's addresses, and return its name. Return "" if it has no address."""
     report, interface = drafts.report, instance.last("interface")
     device = interface.take() if interface is not None else ""
     entries = instance.entries("virtual_ipaddress", "virtual_ipaddress_excluded")
@@ -120,7 +120,7 @@ def _read_address(text: str) -> ipaddress.IPv4Interface | ipaddress.IPv6Interfac
 
 
 def _address(statement: Statement, interface: str) -> Settings:
-    """Return the properties of an address, or nothing. Without a prefix, keepalived uses the address alone."""
+    """Return the properties of an address, or nothing. Without a prefix, keepalived uses a host address."""
     address = _read_address(statement.name)
     if address is None:
         return {}
@@ -130,7 +130,7 @@ def _address(statement: Statement, interface: str) -> Settings:
 
 
 def _route(statement: Statement) -> Settings:
-    """Return the properties of the agent Route. Return nothing if the route has a part that the agent lacks."""
+    """Return the properties for the Route agent, or nothing if the agent cannot express the route."""
     words, found = statement.take_all(), Settings()
     while words:
         word = words.pop(0)
@@ -143,7 +143,7 @@ def _route(statement: Statement) -> Settings:
 
 
 def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
-    """Return the settings that say when the group returns to a better node."""
+    """Return the group's failback settings."""
     state, stays, delay = instance.last("state"), instance.last("nopreempt"), instance.last("preempt_delay")
     role = state.take() if state is not None else "BACKUP"
     if state is not None and role in {"MASTER", "BACKUP"}:
@@ -164,13 +164,13 @@ def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
 
 
 def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tracking: Tracking) -> None:
-    """Put the groups of all instances in a sync group together. `groups` has their names, by those of the instances."""
+    """Merge the groups of all instances in a sync group. `groups` maps instance names to group names."""
     report, members = drafts.report, list[str]()
     for entry in sync.entries("group"):
         entry.accept()
         for instance in entry.take_all():
             if instance in groups:
-                members.append(groups.pop(instance))  # keepalived allows an instance in one sync group only
+                members.append(groups.pop(instance))  # an instance can be in only one sync group
             else:
                 report.differs(entry, warning("import_setting", setting=f"the member {instance}", name=sync.title))
     if not members:
@@ -189,7 +189,7 @@ def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tra
 
 
 def _report_other(report: ImportReport, statement: Statement) -> None:
-    """Report a statement that is not needed, or for which there is better advice than for unknown statements."""
+    """Report a statement that is not needed, or that has more specific advice than an unknown one."""
     name = statement.holder
     if statement.name in PROTOCOL_VALUES:
         statement.take()

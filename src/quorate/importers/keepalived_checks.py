@@ -1,4 +1,4 @@
-"""Turn the scripts and interfaces that keepalived tracks into checks."""
+"""Converts the scripts and interfaces that keepalived tracks into checks."""
 
 from __future__ import annotations
 
@@ -16,24 +16,24 @@ from quorate.model.resources.health_check import COMMAND_PREFIX
 from quorate.schema.checks import CheckSettings
 
 LINK_INTERVAL_MS: Final = 500
-"""keepalived learns of a lost link at once, so the check looks often."""
+"""keepalived detects a lost link immediately, so the check polls often."""
 _QUOTED: Final = re.compile(r"'[^']*'|\"[^\"]*\"")
 _FOR_A_SHELL: Final = re.compile(r"[|&;<>()$`*?#~\\'\"]")
 _OF_A_SHELL: Final = {"exit", "exec", "eval", "cd", ".", ":", "!", "[[", "source", "command", "type"}
-"""Commands that only a shell has."""
+"""Shell builtins and keywords."""
 _READS_COMMAND_LINES: Final = re.compile(r"\b(?:pgrep|pkill|ps)\s")
 
 
 class Tracking:
-    """Makes one check of each script and interface, however many instances track it."""
+    """Creates one check per tracked script or interface, however many instances track it."""
 
     def __init__(self, drafts: Drafts, scripts: dict[str, Statement], user: str) -> None:
-        """`scripts` has all scripts by name, and `user` runs those that name no user."""
+        """`scripts` holds all scripts by name. `user` runs those that name no user."""
         self._drafts, self._scripts, self._user = drafts, scripts, user
         self._names: dict[str, str] = {}
 
     def add(self, block: Statement, group: str) -> None:
-        """Let a group need the checks for everything that an instance or a sync group tracks."""
+        """Make a group require the checks for everything that an instance or sync group tracks."""
         report = self._drafts.report
         for entry in block.entries("track_script"):
             source = self._scripts.get(entry.name)
@@ -47,7 +47,7 @@ class Tracking:
                 self.add_link(group, entry, entry.name)
 
     def add_link(self, group: str, source: Statement, interface: str) -> None:
-        """Let a group need the link of an interface. An address already fails if its own interface loses the link."""
+        """Make a group require an interface's link, unless one of its addresses already monitors that interface."""
         members = (self._drafts.resources[member] for member in self._drafts.groups[group].members)
         if any(one.properties.get("network") == interface for one in members):
             source.accept()
@@ -67,7 +67,7 @@ class Tracking:
 
 
 def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None) -> bool:
-    """Return False, and report the entry, if its result is reversed. Report a weight, because checks have none."""
+    """Report the entry and return False if its result is reversed. Report a weight, because checks have none."""
     if "reverse" in (*entry.words, *(weight.words if weight else ())):
         report.left_out(entry)
         return False
@@ -80,14 +80,14 @@ def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None)
 
 
 def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSettings | None:
-    """Return the check for a vrrp_script. Return None if it has no command."""
+    """Return the check for a vrrp_script, or None if it has no command."""
     command, name = source.last("script"), source.take()
     if command is None or not (text := command.take()):
         return None
     command.accept()
     if not (words := _plain_words(text)):
-        # The shell gets the command in its environment. In its arguments, `pgrep -f` would always find what it looks
-        # for. Only Bash has /dev/tcp, which keepalived's samples use.
+        # Pass the command in the environment: in the shell's arguments, `pgrep -f` would always match itself. Use Bash,
+        # because keepalived's samples use /dev/tcp.
         words = [f"SCRIPT={text}", "/bin/bash", "-c", 'eval "$SCRIPT"']
         report.differs(command, warning("import_script_shell", name=name))
         if _READS_COMMAND_LINES.search(text):
@@ -109,7 +109,7 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
 
 
 def _plain_words(command: str) -> list[str]:
-    """Return the program of a command and its arguments. Return nothing if the command needs a shell."""
+    """Return a command's argv, or nothing if the command needs a shell."""
     try:
         words = shlex.split(command)
     except ValueError:
@@ -118,7 +118,7 @@ def _plain_words(command: str) -> list[str]:
 
 
 def _accepted(statement: Statement | None, read: Callable[[str], int | None], least: int, most: int) -> int | None:
-    """Return the number in a statement. If it is missing or out of range, return None, and leave it to the report."""
+    """Return the number in a statement. If it is missing or out of range, return None and leave it unread."""
     if statement is None or (number := read(statement.take())) is None or not least <= number <= most:
         return None
     statement.accept()

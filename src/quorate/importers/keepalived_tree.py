@@ -1,4 +1,4 @@
-"""Read the statements of a keepalived.conf, with the line of each statement."""
+"""Parses a keepalived.conf into statements, keeping each statement's line number."""
 
 from __future__ import annotations
 
@@ -11,30 +11,30 @@ from quorate.model.problems import Refused, error
 from quorate.model.secret_rule import secrets_in_text
 
 MAX_DEPTH: Final = 20
-"""The largest depth of blocks in each other. keepalived itself has at most 5."""
+"""Maximum nesting depth of blocks. keepalived itself has at most 5."""
 _TOKEN: Final = re.compile(r'"[^"\n]*"|\'[^\'\n]*\'|[{}]|[^\s{}"\']+|["\']')
 _VARIABLE: Final = re.compile(r"\$(\w+)=(.*)")
 _USE: Final = re.compile(r"\$\{?(\w+)\}?")
 
 
 class Statement(Tracked):
-    """One statement: its words, and the statements in its block. It remembers which words the importer has taken."""
+    """One statement: its name, arguments and nested statements. It tracks which arguments were read."""
 
     def __init__(self, name: str, line: int, parent: Statement | None = None) -> None:
         super().__init__(line)
         self.name, self.parent = name, parent
         self.words: list[str] = []
-        """The words after the name."""
+        """The arguments after the name."""
         self.inside: list[Statement] = []
         self._taken: set[int] = set()
 
     def take(self) -> str:
-        """Return the first word after the name, or an empty text. The caller must handle every value."""
+        """Return the first argument, or "", and mark it as read. The caller must handle every value."""
         self._taken.add(0)
         return next(iter(self.words), "")
 
     def take_after(self, keyword: str) -> str:
-        """Return the word after a keyword, such as `eth0` in `dev eth0`, or an empty text."""
+        """Return the argument after a keyword, such as `eth0` in `dev eth0`, or ""."""
         if keyword not in self.words[:-1]:
             return ""
         place = self.words.index(keyword)
@@ -42,7 +42,7 @@ class Statement(Tracked):
         return self.words[place + 1]
 
     def take_all(self) -> list[str]:
-        """Return the name and all words, for a statement that is a list."""
+        """Return the name and all arguments, for a statement that is a list."""
         self._taken.update(range(len(self.words)))
         return [self.name, *self.words]
 
@@ -55,19 +55,19 @@ class Statement(Tracked):
         return next(reversed(self.all(name)), None)
 
     def entries(self, *names: str) -> list[Statement]:
-        """Return the statements in all blocks with one of these names. The blocks mean nothing by themselves."""
+        """Return the statements inside all blocks with one of these names, and accept the blocks themselves."""
         for block in self.all(*names):
             block.accept()
         return [one for block in self.all(*names) for one in block.inside]
 
     @property
     def title(self) -> str:
-        """The words of the statement."""
+        """The statement's text."""
         return _shown([self.name, *self.words])
 
     @property
     def holder(self) -> str:
-        """The title of the block around the statement."""
+        """The title of the enclosing block."""
         return self.parent.title if self.parent is not None and self.parent.name else "keepalived"
 
     def parts(self) -> Sequence[Statement]:
@@ -75,19 +75,19 @@ class Statement(Tracked):
         return self.inside
 
     def unread_details(self) -> list[str]:
-        """Return the words that nobody has taken, as one text."""
+        """Return the unread arguments, as one string."""
         rest = [word for place, word in enumerate(self.words) if place not in self._taken]
         return [_shown(rest)] if rest else []
 
 
 def _shown(words: list[str]) -> str:
-    """Return the words up to `auth_pass`, after which a password stands. Leave out words that contain a secret."""
+    """Join the tokens up to `auth_pass`, which precedes a password. Mask tokens that contain a secret."""
     words = ["***" if any(secrets_in_text(word)) else word for word in words]
     return " ".join(words[: words.index("auth_pass") + 1] if "auth_pass" in words else words)
 
 
 def read_statements(text: str) -> Statement:
-    """Return a statement without words that contains the whole file. Raise Refused if brackets do not match."""
+    """Parse the file into a root statement. Raise Refused if braces do not match."""
     root = Statement("", 0)
     blocks, variables = [root], dict[str, str]()
     for number, line in _lines(text):
@@ -101,7 +101,7 @@ def read_statements(text: str) -> Statement:
             if word in {'"', "'"}:
                 raise _wrong(number, "a quotation mark has no partner")
             if word == "{":
-                # The bracket can stand on the line after the name of its block.
+                # The brace can be on the line after the block's name.
                 opened = current or (blocks[-1].inside[-1] if blocks[-1].inside else None)
                 if opened is None or len(blocks) > MAX_DEPTH:
                     raise _wrong(number, "a block has no name")
@@ -123,7 +123,7 @@ def read_statements(text: str) -> Statement:
 
 
 def _unquoted(word: str) -> str:
-    """Return a word without the quotation marks around it. Other marks inside them belong to the word."""
+    """Strip the surrounding quotes from a token. Other quotes inside it are kept."""
     return word[1:-1] if word[0] in "\"'" else word
 
 
@@ -132,7 +132,7 @@ def _wrong(line: int, problem: str) -> Refused:
 
 
 def _lines(text: str) -> Iterator[tuple[int, str]]:
-    """Yield the lines without comments. A comment begins with `#` or `!`, but not inside a word or quotation marks."""
+    """Yield the lines without comments. A comment starts with `#` or `!`, except inside a word or quotes."""
     for number, line in enumerate(text.splitlines(), 1):
         kept, quote = [], ""
         for place, character in enumerate(line):

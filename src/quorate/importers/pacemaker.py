@@ -1,8 +1,7 @@
-"""Turn the configuration of a Pacemaker cluster (CIB) into a configuration file.
+"""Converts a Pacemaker configuration (CIB) into a configuration file.
 
-A group of Pacemaker becomes a group, and each of its resources depends on the one before it. A resource without a group
-gets a group of its own. If a rule says that resources always run together, their groups become one. A clone becomes
-a group with copies, if all its types allow that.
+A Pacemaker group becomes a group in which each resource depends on the previous one. An ungrouped resource gets its own
+group. Groups with a mandatory colocation are merged. A clone becomes a cloned group, if all its types allow that.
 """
 
 from __future__ import annotations
@@ -38,12 +37,12 @@ DEFAULTS: Final = (
     "Without on-fail, a resource that does not stop is killed, or its group waits. Its node is not fenced.",
     "A group does not move only to spread the load.",
 )
-"""What Quorate does differently from Pacemaker if the CIB sets nothing."""
+"""How Quorate's defaults differ from Pacemaker's."""
 PINGS: Final = ([("ocf", "ping")], [("ocf", "pingd")])
 
 
 def import_pacemaker(data: bytes, name: str, find_type: FindType) -> Imported:
-    """Return the configuration file for a CIB, with a report. `name` is the name of the file. Raise Refused."""
+    """Return the configuration file for a CIB, with a report. `name` is the file's name. Raises Refused."""
     cib = read_cib(data)
     reader = _Resources(cib, find_type)
     drafts, report, options, constraints = reader.drafts, reader.drafts.report, reader.options, cib.first("constraints")
@@ -84,9 +83,9 @@ class _Resources:
         self.attributes = NodeAttributes({n: pairs(self._report, "instance_attributes", named[n]) for n in self.nodes})
         self.fences: list[Primitive] = []
         self.disks: dict[str, str] = {}
-        """The name that each Replicated Disk had in DRBD, by the name of the resource."""
+        """The DRBD resource name of each Replicated Disk, by resource name."""
         self.fence_clones: dict[str, str] = {}
-        """The id of the fence device in a clone, by the id of the clone."""
+        """The id of the fence device in each clone, by clone id."""
         defaults = pairs(self._report, "meta_attributes", cib.first("op_defaults"))
         self._limit = defaults.get("timeout")
         if self._limit is not None and milliseconds(self._limit.value):
@@ -125,7 +124,7 @@ class _Resources:
             self._report.left_out(element, why)
 
     def _copies(self, clone: Element, primitives: list[Primitive]) -> int | str:
-        """Return the property `copies` for a clone. Return 0 if its copies differ, or if a type allows none."""
+        """Return a clone's number of instances, or 0 if its instances differ or a type cannot be cloned."""
         meta, scratch = pairs(self._report, "meta_attributes", clone), ImportReport(clone)
         values = {name: pair.value for name, pair in meta.items()}
         if any(name in meta and meta[name].truth is not False for name in ("promotable", "globally-unique")):
@@ -138,7 +137,7 @@ class _Resources:
         return "all" if most >= len(self.nodes) else most
 
     def _add_group(self, outer: Element, element: Element, primitives: list[Primitive], copies: int | str = 0) -> None:
-        """Add a group. Each resource depends on the one before it, unless the group is not ordered.
+        """Add a group. Each resource depends on the previous one, unless the group is unordered.
 
         `outer` is the clone around `element`, or `element` itself.
         """
@@ -175,7 +174,7 @@ class _Resources:
         return made
 
     def _add_replicated(self, clone: Element, primitive: Primitive) -> bool:
-        """Add a promotable clone as a resource with replicas. Return False if no type can do what the clone does."""
+        """Add a promotable clone as a replicated resource. Return False if no type supports it."""
         meta = primitive.meta()
         promotable = clone.tag == "master" or ("promotable" in meta and meta["promotable"].truth)
         if not promotable or any(meta[one].value != "1" for one in ("promoted-max", "master-max") if one in meta):

@@ -1,7 +1,7 @@
-"""Turn the alert agents of a Pacemaker cluster into receivers of alerts.
+"""Converts Pacemaker's alert agents into alert receivers.
 
-Both run a program on the node that notices something. Pacemaker passes its data in environment variables, and Quorate
-passes other data as JSON on standard input. So the program must be changed, and the report says so.
+Both run a program on the node that detects an event. Pacemaker passes its data in environment variables, while Quorate
+passes different data as JSON on standard input. So the program must be adapted, and the report says so.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from quorate.model.problems import warning
 from quorate.schema.configuration import AlertReceiverEntry
 
 USER: Final = "hacluster"
-"""The user as whom Pacemaker runs the programs."""
+"""The user that Pacemaker runs alert agents as."""
 
 
 def alert_receivers(report: ImportReport, section: Element) -> dict[str, AlertReceiverEntry]:
-    """Return the receivers of alerts by name."""
+    """Return the alert receivers by name."""
     found, names = {}, Names()
     for alert in section.all("alert"):
         enabled = pairs(report, "meta_attributes", alert).get("enabled")

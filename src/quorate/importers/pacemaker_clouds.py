@@ -1,4 +1,4 @@
-"""Give the groups that have a resource of a cloud their routed addresses."""
+"""Switches the virtual IPs of groups with a cloud resource to routed mode."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from quorate.model.problems import warning
 
 
 def route_addresses(drafts: Drafts) -> None:
-    """Let the addresses of these groups do without ARP, and add those that an agent has put on the node by itself."""
+    """Make these groups' virtual IPs routed instead of using ARP, and add those that an agent configured itself."""
     for name, group in drafts.groups.items():
         members = {member: drafts.resources[member] for member in group.members}
         if not any(one.type in {"cloud_address", "probe_port"} for one in members.values()):

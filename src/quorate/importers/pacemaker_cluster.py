@@ -1,4 +1,4 @@
-"""Read the nodes of a Pacemaker cluster, and its options for quorum, fencing and placement."""
+"""Reads a Pacemaker cluster's nodes, and its options for quorum, fencing and placement."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ INTERNAL_OPTIONS: Final = {
     *("transition-delay", "crmd-transition-delay", "transition-idle-timeout", "cluster-ipc-limit", "batch-limit"),
     *("pe-warn-series-max", "pe-input-series-max", "pe-error-series-max", "stop-orphan-actions", "concurrent-fencing"),
 }
-"""The options that only concern the programs of Pacemaker, whatever their values are."""
+"""Options that concern only Pacemaker's own daemons, whatever their values."""
 EQUAL_OPTIONS: Final = {
     "no-quorum-policy": ("stop",),
     "placement-strategy": ("default",),
@@ -37,13 +37,13 @@ EQUAL_OPTIONS: Final = {
     "enable-acl": FALSE,
     "shutdown-lock": FALSE,
 }
-"""The values of options, in lower case, that ask for what Quorate does anyway."""
+"""Option values, in lowercase, that match Quorate's own behavior."""
 WITHOUT_PROOF: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
-"""The beginnings of the types that never need more than the end of the lease before they start elsewhere."""
+"""Prefixes of the types that need only lease expiry, not fencing, before they start elsewhere."""
 
 
 def read_options(report: ImportReport, cib: Element) -> Pairs:
-    """Return the options of the cluster. Those that change nothing are reported as not needed."""
+    """Return the cluster options. Those without effect are reported as not needed."""
     options = pairs(report, "cluster_property_set", cib.first("crm_config"))
     for pair in options.values():
         value = pair.value.lower()
@@ -59,17 +59,17 @@ def read_options(report: ImportReport, cib: Element) -> Pairs:
 
 
 def is_opt_in(options: Pairs) -> bool:
-    """Return True if resources may run only on the nodes that their constraints name."""
+    """Return True for an opt-in cluster, where resources run only on the nodes that their constraints name."""
     return "symmetric-cluster" in options and options["symmetric-cluster"].truth is False
 
 
 def uses_amounts(options: Pairs) -> bool:
-    """Return True if Pacemaker compares what resources need with the capacity of nodes."""
+    """Return True if the placement strategy compares utilization with node capacity."""
     return "placement-strategy" in options and options["placement-strategy"].value.lower() != "default"
 
 
 def read_nodes(report: ImportReport, section: Element, options: Pairs) -> dict[str, Settings]:
-    """Return the settings of the nodes by name. Remote nodes are reported."""
+    """Return the settings of each node by name. Remote nodes are reported."""
     found: dict[str, Settings] = {}
     for node in section.all("node"):
         if node.take("type", "member") not in {"member", "normal"}:
@@ -82,7 +82,7 @@ def read_nodes(report: ImportReport, section: Element, options: Pairs) -> dict[s
         for pair in pairs(report, "instance_attributes", node).values():
             if pair.name in {"standby", "maintenance"} and pair.truth is False:
                 report.unneeded(pair.part)
-    if len(found) == 2:  # Corosync lets one of two nodes go on, and its settings are not in the CIB
+    if len(found) == 2:  # Corosync lets one of two nodes continue, and its settings are not in the CIB
         report.differs(section, warning("import_witness"))
     return found
 
@@ -95,7 +95,7 @@ def _needs_proof(resource: DraftResource) -> bool:
 def add_proof(
     drafts: Drafts, cib: Element, options: Pairs, devices: dict[str, FenceDeviceEntry], nodes: list[str]
 ) -> None:
-    """Let groups wait for fencing if they did so in Pacemaker. Report it if that is not possible, or if it is new."""
+    """Make groups require fencing if they did in Pacemaker. Report it if that is impossible, or newly needed."""
     report, option = drafts.report, options.get("fencing-enabled") or options.get("stonith-enabled")
     part = option.part if option is not None and option.truth is not None else cib.first("crm_config")
     unfenced = [node for node in nodes if not any(node in device.plugs for device in devices.values())]

@@ -1,4 +1,4 @@
-"""Carry over the constraints of a Pacemaker cluster that say which resources run together, and in which order."""
+"""Converts Pacemaker's colocation and order constraints."""
 
 from __future__ import annotations
 
@@ -14,40 +14,40 @@ from quorate.model.problems import quoted, warning
 
 
 class Member(LocalValue):
-    """What a primitive, a group or a clone of the CIB has become."""
+    """The resources that a primitive, group or clone of the CIB was converted to."""
 
     first: tuple[str, ...]
     """The resources that start first."""
     last: tuple[str, ...]
-    """The resources after whose start everything runs."""
+    """The resources that start last."""
     replicated: bool = False
     copied: bool = False
     interleaves: bool = False
-    """True if a copy waits only for the copies of other clones on its own node."""
+    """True if an instance waits only for other clones' instances on its own node."""
 
     def is_online_as(self, role: str) -> bool:
-        """Return True if this role of Pacemaker means what *online* means in Quorate."""
+        """Return True if this Pacemaker role is equivalent to *online* in Quorate."""
         return role in PRIMARY_ROLES if self.replicated else role in {"", "Started"}
 
     def direction(self, action: str) -> str:
-        """Return `online` or `offline` for an action of Pacemaker that means the same, and "" for other actions."""
+        """Map a Pacemaker action to `online` or `offline`, or to "" if it is equivalent to neither."""
         up, down = ("promote", "demote") if self.replicated else ("start", "stop")
         return {up: "online", down: "offline"}.get(action, "")
 
 
 Members = dict[str, Member]
-"""The members by their ids in the CIB."""
+"""The members by CIB id."""
 
 
 class Step(NamedTuple):
-    """Resources of an order that start or stop at the same time."""
+    """The resources in an order constraint that start or stop at the same time."""
 
     ids: list[str]
     action: str
 
 
 def are_known(drafts: Drafts, members: Members, constraint: Element, ids: list[str]) -> bool:
-    """Return True if all ids of a constraint were carried over. Otherwise, report the constraint."""
+    """Return True if all ids in a constraint were imported. Otherwise report the constraint."""
     missing = ", ".join(quoted(own) for own in ids if own not in members)
     if missing:
         drafts.report.left_out(constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing))
@@ -55,17 +55,17 @@ def are_known(drafts: Drafts, members: Members, constraint: Element, ids: list[s
 
 
 def leave_out(drafts: Drafts, constraint: Element, feature: str) -> None:
-    """Report a constraint that uses something that Quorate does not have."""
+    """Report a constraint that uses a feature that Quorate lacks."""
     drafts.report.left_out(constraint, warning("import_constraint_form", name=constraint.title, feature=feature))
 
 
 def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
-    """Make one group of the groups that must run together, and give the others their classes."""
+    """Merge the groups that must run together, and give the others affinity or anti-affinity classes."""
     found = [(one, *read) for one in section.all("rsc_colocation") if (read := _read_colocation(drafts, members, one))]
     replicated = [member.first[0] for member in members.values() if member.replicated]
     before = {name: (group.source, group.members[0], set(group.banned)) for name, group in drafts.groups.items()}
     own_bans = {resource: set(drafts.groups[drafts.group_of(resource)].banned) for resource in replicated}
-    # Pacemaker, too, keeps a resource from the nodes that its main resource may not use. The reverse is new.
+    # Pacemaker also bans a dependent resource from the nodes that its primary may not use. The reverse is new.
     follows = [
         (drafts.group_of(follower), drafts.group_of(main))
         for constraint, score, resources in found
@@ -85,7 +85,7 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
         if wider and resource not in replicated:
             drafts.report.differs(source, warning("import_wider_ban", name=resource, nodes=", ".join(sorted(wider))))
     classes = Names()
-    # A group that must be apart from one group must be apart from those of all its classes. So these come first.
+    # Strict anti-affinity applies to all of a group's classes, so handle those constraints first.
     for constraint, score, resources in sorted(found, key=lambda one: one[1]):
         groups = list(dict.fromkeys(map(drafts.group_of, resources)))
         if score == 0:
@@ -99,7 +99,7 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
 
 
 def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> tuple[int, list[str]] | None:
-    """Return the score of a colocation, and one resource of each of its members. Report what has no equal."""
+    """Return a colocation's score and one resource per member. Report what has no equivalent."""
     sets = constraint.all("resource_set")
     roles = [(own, one.take("role")) for one in sets for own in _ids(one)] or [
         (constraint.take("with-rsc"), constraint.take("with-rsc-role")),
@@ -108,7 +108,7 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
     if not are_known(drafts, members, constraint, [own for own, _ in roles]):
         return None
     if not sets and members[roles[0][0]].copied and roles[0][1] in PRIMARY_ROLES:
-        roles[0] = roles[0][0], ""  # Pacemaker ignores this role of a clone that is not promotable
+        roles[0] = roles[0][0], ""  # Pacemaker ignores this role for a non-promotable clone
     score, sequential = read_score(constraint.take("score")), [_is_set(one, "sequential") for one in sets]
     constraint.allow("influence", *TRUE)
     for one in sets:
@@ -136,7 +136,7 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
 
 
 def _need_copy(drafts: Drafts, constraint: Element, first: str, then: str) -> None:
-    """Let the group of the resource `then` run only beside a working copy of the resource `first`."""
+    """Make the group of resource `then` run only next to a working instance of resource `first`."""
     group, other = drafts.group_of(then), drafts.group_of(first)
     if drafts.waits(other, group):
         drafts.report.differs(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
@@ -167,7 +167,7 @@ def _add_class(drafts: Drafts, constraint: Element, score: int, names: list[str]
 
 
 def add_orders(drafts: Drafts, members: Members, section: Element) -> None:
-    """Turn orders into dependencies of resources, or of groups."""
+    """Convert order constraints into resource or group dependencies."""
     for constraint in section.all("rsc_order"):
         _add_order(drafts, members, constraint)
 
@@ -218,7 +218,7 @@ def _steps(constraint: Element) -> list[Step]:
 
 
 def _follow(drafts: Drafts, constraint: Element, first: str, then: str, *, optional: bool) -> None:
-    """Let the resource `then` start after the resource `first`."""
+    """Make resource `then` start after resource `first`."""
     report, group, other = drafts.report, drafts.group_of(then), drafts.group_of(first)
     if drafts.needs(first, then) if group == other else drafts.waits(other, group):
         report.differs(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
@@ -240,5 +240,5 @@ def _ids(resource_set: Element) -> list[str]:
 
 
 def _is_set(element: Element, option: str) -> bool | None:
-    """Return an option that is true by default. Return None if its value is no truth value."""
+    """Return a boolean option that defaults to true, or None if its value is invalid."""
     return read_truth(element.take(option, "true"))

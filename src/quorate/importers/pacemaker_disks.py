@@ -1,4 +1,4 @@
-"""Complete the Replicated Disks that take the place of the agent `ocf:linbit:drbd`, when all groups are known."""
+"""Completes the Replicated Disks that replace the agent `ocf:linbit:drbd`, once all groups are known."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from quorate.model.resources.replicated_disks import device_of
 
 
 def complete_disks(drafts: Drafts, disks: Mapping[str, str], nodes: list[str]) -> None:
-    """Give each disk its number and its two nodes. `disks` has the name in DRBD, by the name of the resource.
+    """Give each disk its minor number and its two nodes. `disks` maps resource names to DRBD names.
 
-    The CIB does not have the number of a device. So it is taken from the resources that use the device. Those that
-    name it below /dev/drbd/by-res get the number, too, because only the files of drbdadm know that name.
+    The CIB does not contain the minor number, so it is taken from the resources that use the device. Paths under
+    /dev/drbd/by-res are rewritten to use the number, because only drbdadm's files know those names.
     """
     used = {int(number) for one in drafts.resources.values() for number in _numbers(one.properties)}
     free = (number for number in itertools.count() if number not in used)

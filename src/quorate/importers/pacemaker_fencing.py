@@ -1,7 +1,7 @@
-"""Turn the fence devices of a Pacemaker cluster into those of a configuration file.
+"""Converts Pacemaker's fence devices into those of a configuration file.
 
-A wrong plug switches off a healthy machine, and a missing device can turn a half-done fencing into proof. So a device
-gets only the nodes and plugs that the CIB states, and a level is carried over with all its devices or not at all.
+A wrong plug powers off a healthy machine, and a missing device can make partial fencing count as proof. So a device
+gets only the nodes and plugs that the CIB states, and a level is imported with all its devices or not at all.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ ABOUT_PLACEMENT: Final = {
     *("allow-migrate", "clone-max", "clone-node-max", "globally-unique", "interleave", "notify", "ordered"),
     "collocated",
 }
-"""The meta attributes that say where Pacemaker watches a device. In Quorate, every node can call every device."""
+"""Meta attributes that control where Pacemaker monitors a device. In Quorate, any node can call any device."""
 EQUAL_META: Final = {"target-role": ("started",), "is-managed": TRUE, "maintenance": FALSE}
 ACTIONS: Final[dict[str, FenceAction]] = {"reboot": "reboot", "off": "off", "poweroff": "off"}
 LAST_LEVEL: Final = RANGES["level"][1]
@@ -53,13 +53,13 @@ class Device(MutableState):
 def fence_devices(
     report: ImportReport, primitives: list[Primitive], topology: Element, options: Pairs, nodes: list[str]
 ) -> tuple[dict[str, FenceDeviceEntry], dict[str, set[str]]]:
-    """Return the fence devices by name, and the nodes that they fence by the ids of their primitives."""
+    """Return the fence devices by name, and the nodes that each one fences by primitive id."""
     devices = {one.id: device for one in primitives if (device := _device(report, one, options, nodes))}
     _add_alternatives(devices.values(), _add_levels(report, devices, topology, nodes))
     found, names = {}, Names()
     for own, device in devices.items():
         for level, fenced in device.levels.items():
-            # A device of Quorate has one level for all its nodes.
+            # A Quorate device has one level for all its nodes.
             name = names.keep(own if len(device.levels) == 1 else f"{own}-level-{level}", report, device.source)
             found[name] = replace(device.entry, level=level, plugs={node: device.entry.plugs[node] for node in fenced})
             report.carried(device.source, f"fence device {name} for {', '.join(fenced)}, level {level}")
@@ -72,10 +72,10 @@ def fence_devices(
 
 
 def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: list[str]) -> Device | None:
-    """Return a device. Return None, and report it, if Quorate cannot use it in the same way."""
+    """Return a device. If Quorate cannot use it in the same way, report it and return None."""
     element, given, meta = primitive.element, primitive.parameters(), primitive.meta()
     if element.parent is not None and element.parent.tag == "clone":
-        element = element.parent  # without the device, nothing of its clone is left
+        element = element.parent  # without the device, its clone is empty
     stopped = "target-role" in meta and meta["target-role"].value.lower() == "stopped"
     if not is_agent(primitive.agent):
         report.left_out(element, warning("import_fence_agent", name=primitive.id, agent=primitive.agent))
@@ -101,15 +101,15 @@ def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: l
 
 
 def fences_nodes(options: Pairs) -> bool:
-    """Return True unless the options of the cluster switch fencing off."""
+    """Return True unless the cluster options disable fencing."""
     option = options.get("fencing-enabled") or options.get("stonith-enabled")
     return option is None or option.truth is not False
 
 
 def _plugs(report: ImportReport, primitive: Primitive, given: Pairs, nodes: list[str]) -> dict[str, str]:
-    """Return the plug of each node. Return nothing if the CIB leaves any doubt about the nodes or their plugs."""
+    """Return each node's plug, or nothing if the CIB is ambiguous about the nodes or plugs."""
     values = {name: pair.value for name, pair in given.items()}
-    # Pacemaker gives the agent the name of a node as its plug, unless a map or a parameter says something else.
+    # Pacemaker passes the node's name as the plug, unless a map or a parameter overrides it.
     plugs = {host: host for host in re.findall(r"[^\s,;]+", values.get("pcmk_host_list", ""))}
     mapped = re.findall(r"[^\s;]+", values.get("pcmk_host_map", ""))
     entries = [re.fullmatch(r"([^:=,\\]+)[:=]([^:=\\]+)", entry) for entry in mapped]
@@ -138,7 +138,7 @@ def _with_parameters(
     report: ImportReport, primitive: Primitive, given: Pairs, options: Pairs, plugs: dict[str, str]
 ) -> Device:
     entry = FenceDeviceEntry(agent=primitive.agent, plugs=plugs, action="reboot")
-    # A later source takes precedence. But if one of them says `off`, Pacemaker does not restart the machine.
+    # A later source takes precedence. But if any of them says `off`, Pacemaker does not reboot the machine.
     for pair in filter(None, (options.get("stonith-action"), given.get("action"), given.get("pcmk_reboot_action"))):
         if pair.value in ACTIONS:
             entry = replace(entry, action="off") if ACTIONS[pair.value] == "off" else entry
@@ -168,11 +168,11 @@ def _with_parameters(
 
 
 def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Element, nodes: list[str]) -> list[str]:
-    """Carry over the fencing levels. Return the nodes that certainly have none."""
+    """Import the fencing levels. Return the nodes that certainly have none."""
     without = list(nodes)
     for level in topology.all("fencing-level"):
         node, number, ids = level.take("target"), whole_number(level.take("index")), level.take("devices").split(",")
-        # A pattern or an attribute can mean every node.
+        # A pattern or an attribute can match any node.
         without = [other for other in without if node and other.casefold() != node.casefold()]
         usable = all(own in devices and node in devices[own].entry.plugs for own in ids)
         if not usable or not number or number > LAST_LEVEL:
@@ -185,7 +185,7 @@ def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Elem
 
 
 def _add_alternatives(devices: Iterable[Device], nodes: list[str]) -> None:
-    """Give each device of these nodes a level of its own. Without levels, one device is enough for Pacemaker."""
+    """Give each device of these nodes its own level. Without levels, Pacemaker needs only one device to succeed."""
     taken: set[tuple[str, int]] = set()
     for device in devices:
         fenced = [node for node in device.entry.plugs if node in nodes]

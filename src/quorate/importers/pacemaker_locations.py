@@ -1,4 +1,4 @@
-"""Carry over the location constraints of a Pacemaker cluster as checks, labels, owners and failback."""
+"""Converts Pacemaker's location constraints into checks, labels, owners and failback."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def add_locations(
 ) -> None:
     """Give the groups their scores and bans. Call this before groups are merged.
 
-    `fences` has the nodes that each fence device can fence, by its id. With `opt_in`, a resource may run only on the
+    `fences` maps each fence device's id to the nodes that it can fence. With `opt_in`, a resource may run only on the
     nodes that its constraints name.
     """
     for constraint in section.all("rsc_location"):
@@ -35,7 +35,7 @@ def add_locations(
         elif constraint.take("id").startswith("drbd-fence-by-"):
             drafts.report.left_out(constraint, warning("import_drbd_outdated", name=constraint.title))
         elif own in fences:
-            # Any node can call a fence device. Nothing is lost if only the nodes that it fences were kept from it.
+            # Any node can call a fence device. A ban is harmless to drop if it covers only the device's own targets.
             scores = _scores(drafts, constraint, attributes)
             if all(score >= 0 or node in fences[own] for node, score, _ in scores):
                 drafts.report.unneeded(constraint)
@@ -59,7 +59,7 @@ def _add_location(drafts: Drafts, constraint: Element, member: Member, attribute
             drafts.report.left_out(rule, warning("import_ping", name=constraint.title, check=check))
     scores = _scores(drafts, constraint, attributes)
     for _, score, role in scores:
-        # Replicas run on the possible owners. So a ban concerns all copies, and a preference only the primary.
+        # Replicas run on the possible owners. So a ban applies to all replicas, and a preference only to the primary.
         fits = role in {"", "Started"} if score < 0 else member.is_online_as(role)
         if not fits:
             return leave_out(drafts, constraint, f"the role {role or 'Started'}")
@@ -77,7 +77,7 @@ def _add_location(drafts: Drafts, constraint: Element, member: Member, attribute
 
 
 def _add_attributes(drafts: Drafts, rule: Element, attributes: NodeAttributes, group: DraftGroup | None) -> None:
-    """Turn a ban by an attribute into a label of the group. Replicas follow possible owners, so they give no group."""
+    """Convert an attribute-based ban into a group label. `group` is None for replicas, which use possible owners."""
     asked, nodes = attributes.asked_by(rule), attributes.nodes_of(rule)
     if not asked or nodes is None or rule.state == "closed":
         return
@@ -93,7 +93,7 @@ def _add_attributes(drafts: Drafts, rule: Element, attributes: NodeAttributes, g
 
 
 def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> list[tuple[str, int, str]]:
-    """Return the nodes that a constraint concerns, each with its score and role. Report all other rules."""
+    """Return each node that a constraint concerns, with its score and role. Report all other rules."""
     constraint.accept()
     role, rules = constraint.take("role"), constraint.all("rule")
     if not rules:
@@ -115,7 +115,7 @@ def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> 
 
 
 def choose_owners(drafts: Drafts, nodes: list[str]) -> None:
-    """Turn the scores of each group into preferred owners and failback. Call this after groups are merged."""
+    """Convert each group's scores into preferred owners and failback. Call this after groups are merged."""
     for name, group in drafts.groups.items():
         scores = {node: min(group.scores.get(node, 0), ALWAYS) for node in nodes if node not in group.banned}
         if group.banned and not scores:
@@ -125,7 +125,7 @@ def choose_owners(drafts: Drafts, nodes: list[str]) -> None:
         if not preferred:
             continue
         group.settings["preferred_owners"] = [*preferred]
-        # Pacemaker returns to a node if its score is higher than the score and the stickiness at the present node.
+        # Pacemaker fails back to a node if its score exceeds the current node's score plus the stickiness.
         returns = {
             scores[better] > min(scores[worse] + group.stickiness, ALWAYS)
             for better, worse in itertools.combinations([*preferred, ranked[-1]], 2)

@@ -1,4 +1,4 @@
-"""Find the resources (primitives) of a CIB, each with its template and with what it inherits."""
+"""The primitives of a CIB, each resolved with its template and inherited values."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.importers.report import ImportReport
 
 
 class Primitive:
-    """A resource of Pacemaker. Its own values take precedence over those of its template, its group and the cluster."""
+    """A Pacemaker primitive. Its own values take precedence over those of its template, group and cluster."""
 
     def __init__(self, report: ImportReport, cib: Element, element: Element) -> None:
         self.element, self.id = element, element.take("id")
@@ -19,20 +19,20 @@ class Primitive:
         described = self._sources[-1]
         described.accept()
         self.family, self.agent = described.take("class"), described.take("type")
-        """The class of the resource, such as `ocf` or `systemd`, and its agent or unit."""
+        """The resource class, such as `ocf` or `systemd`, and the agent or unit."""
         self.provider = described.take("provider") if self.family == "ocf" else ""
         described.allow("provider", "heartbeat", "pacemaker", "")  # old tools wrote a provider for every class
 
     def parameters(self) -> Pairs:
-        """Return the values for the agent."""
+        """Return the instance attributes, which are the agent's parameters."""
         return pairs(self._report, "instance_attributes", *self._sources)
 
     def amounts(self) -> Pairs:
-        """Return how much of a node's capacity the resource needs."""
+        """Return the utilization attributes: how much of a node's capacity the resource needs."""
         return pairs(self._report, "utilization", *self._sources)
 
     def meta(self) -> Pairs:
-        """Return the values that tell Pacemaker how to treat the resource."""
+        """Return the meta attributes, including inherited ones."""
         around, inherited = self.element.parent, list[Element]()
         while around is not None and around.tag != "resources":
             inherited.append(around)
@@ -40,5 +40,5 @@ class Primitive:
         return pairs(self._report, "meta_attributes", *self._sources, *inherited, self._defaults)
 
     def operations(self) -> list[Element]:
-        """Return the operations, those of the resource before those of its template."""
+        """Return the operations, the resource's own before its template's."""
         return [one for source in self._sources for one in source.first("operations").all("op")]

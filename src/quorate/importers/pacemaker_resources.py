@@ -1,4 +1,4 @@
-"""Carry over how Pacemaker treats one resource: its meta attributes, its operations, and the capacity that it needs."""
+"""Converts a Pacemaker resource's meta attributes, operations and utilization."""
 
 from __future__ import annotations
 
@@ -33,20 +33,20 @@ EQUAL_META: Final = {
     "master-max": ("1",),
     "master-node-max": ("1",),
 }
-"""The values of meta attributes, in lower case, that ask for what Quorate does anyway."""
+"""Meta attribute values, in lowercase, that match Quorate's own behavior."""
 NEVER_CALLED: Final = {"meta-data", "methods", "validate-all", "reload", "reload-agent"}
-"""The operations whose limits do not matter, because Quorate never calls them for a resource that runs."""
+"""Operations whose timeouts do not matter, because Quorate never calls them on a running resource."""
 OF_CLONES: Final = {"promote", "demote", "notify"}
 MIGRATION: Final = {"migrate_to", "migrate_from"}
 STOP_FAILURES: Final = {"fence": "fence", "block": "hold"}
-"""The values of stop_failure_action, by those of on-fail."""
+"""Maps on-fail values to stop_failure_action values."""
 PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
 def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> None:
-    """Carry over the meta attributes. What belongs to groups in Quorate is added to `group`.
+    """Import the meta attributes. Those that Quorate keeps per group are added to `group`.
 
-    Several resources can inherit one attribute, and it can mean something else for each. So each of them reports it.
+    Several resources can inherit one attribute, and it can mean something different for each. So each one reports it.
     """
     report = made.report
     for pair in meta.values():
@@ -57,9 +57,9 @@ def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> N
             case "target-role" if pair.value.lower() == "stopped":
                 report.differs(pair.part, warning("import_stopped", name=made.name))
             case "migration-threshold" if number is not None and number >= 0:
-                # Pacemaker moves a resource after so many failures. The failures before that are restarts.
+                # Pacemaker moves a resource after this many failures. Earlier failures cause restarts.
                 made.set_common(pair.part, "restart_threshold", number - 1 if 0 < number < ALWAYS else NEVER_MS)
-                made.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none is forgotten
+                made.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none expires
             case "failure-timeout" if time_ms is not None:
                 made.set_common(pair.part, "restart_period_ms", time_ms)
             case "resource-stickiness" if number is not None and number >= 0:
@@ -98,7 +98,7 @@ def _add_clone_meta(made: NewResource, pair: Pair, group: DraftGroup, nodes: int
 
 
 def read_amounts(report: ImportReport, found: Pairs, *, used: bool) -> dict[str, int]:
-    """Return a capacity or a demand. `used` is True if the placement strategy of Pacemaker looks at such amounts."""
+    """Return a capacity or a demand. `used` is True if Pacemaker's placement strategy considers utilization."""
     amounts = {}
     for pair in found.values():
         amount = whole_number(pair.value)
@@ -111,9 +111,9 @@ def read_amounts(report: ImportReport, found: Pairs, *, used: bool) -> dict[str,
 
 
 def add_operations(made: NewResource, primitive: Primitive, default_limit: Pair | None) -> None:
-    """Carry over time limits, the time between health checks, and the reaction to a failed stop.
+    """Import the timeouts, the monitor interval, and the reaction to a failed stop.
 
-    `default_limit` is the limit of the operations that have none, or that the resource does not list.
+    `default_limit` is the timeout for operations that have none, or that the resource does not list.
     """
     report, limits = made.report, dict[str, tuple[int, Part]]()
     for operation in primitive.operations():
@@ -141,16 +141,16 @@ def add_operations(made: NewResource, primitive: Primitive, default_limit: Pair 
 
 
 def _is_called(made: NewResource, action: str) -> bool:
-    """Return False for operations that Pacemaker would not call, or that belong to an agent that a type replaces."""
+    """Return False for operations that Pacemaker would not call, or whose agent a built-in type replaces."""
     if action in OF_CLONES:
         return made.has_agent and made.manifest is not None and made.manifest.is_replicated
     return action not in MIGRATION or "migrate_to" in made.draft.properties
 
 
 def _add_monitor(made: NewResource, operation: Element) -> bool:
-    """Carry over the time between health checks. Return False, and report the operation, if that is not possible."""
+    """Import the monitor interval. If that is impossible, report the operation and return False."""
     report = made.report
-    if made.draft.type == REPLICATED_DISK:  # the type looks at both replicas every second
+    if made.draft.type == REPLICATED_DISK:  # the type checks both replicas every second
         report.unused(operation, f"which resource {made.name} does not use")
         return False
     level = pairs(report, "instance_attributes", operation).get("OCF_CHECK_LEVEL")
@@ -160,7 +160,7 @@ def _add_monitor(made: NewResource, operation: Element) -> bool:
     if operation.take("role", "Started") not in {"Started", *PRIMARY_ROLES} or interval_ms is None:
         report.left_out(operation, warning("import_monitor", name=made.name))
         return False
-    if interval_ms == 0:  # the check whether the resource runs already, which Quorate always makes
+    if interval_ms == 0:  # a probe, which Quorate always runs
         return True
     if setting in made.draft.settings:
         report.left_out(operation, warning("import_monitor", name=made.name))
@@ -173,7 +173,7 @@ def _add_monitor(made: NewResource, operation: Element) -> bool:
 
 
 def _add_options(made: NewResource, operation: Element, action: str) -> None:
-    """Accept the options of an operation that change nothing, and carry over the reaction to a failed stop."""
+    """Accept an operation's options that have no effect, and import the reaction to a failed stop."""
     operation.allow("enabled", *TRUE)
     operation.allow("record-pending", *TRUE, *FALSE)
     operation.allow("start-delay", "0", "0s")
@@ -187,18 +187,18 @@ def _add_options(made: NewResource, operation: Element, action: str) -> None:
 
 
 def _add_limits(made: NewResource, limits: dict[str, tuple[int, Part]]) -> None:
-    """Set the time limits, which are given in milliseconds by action, each with its source."""
+    """Set the timeouts. `limits` maps each action to its milliseconds and its source part."""
     if made.has_agent:
         for action, (limit_ms, part) in limits.items():
             if made.set_property(part, f"{action}_timeout_ms", limit_ms):
                 made.report.carried(part, f"{action}_timeout_ms of resource {made.name}")
         return
-    # The other types make their health checks themselves, and have one limit for both start and stop.
+    # The other types do their own health checks, and have one timeout for both start and stop.
     found = [limits[action] for action in ("start", "stop") if action in limits]
     if "stop" in limits and made.draft.type == "virtual_machine":
         limit_ms, part = limits["stop"]
         made.set_property(part, "stop_grace_s", limit_ms // 1000)
-    # A limit that is not given was 20 s in Pacemaker.
+    # Pacemaker's default timeout is 20 s.
     longest_ms = max(limits[action][0] if action in limits else 20_000 for action in ("start", "stop"))
     usual_ms = made.manifest.timeouts.deadlock_timeout_ms if made.manifest is not None else 0
     for _, part in found:

@@ -1,7 +1,7 @@
-"""Find out what the rules of location constraints mean, and turn the agent ping into a check.
+"""Evaluates the rules of location constraints, and converts the ping agent into a check.
 
-A rule can ask for the name of a node, for the attributes that the CIB gives to nodes, and for the attribute that ping
-sets. Other attributes exist only while Pacemaker runs, so rules that ask for them are not understood.
+A rule can test a node's name, the node attributes in the CIB, and the attribute that ping sets. Other attributes are
+transient, so rules that test them are not supported.
 """
 
 from __future__ import annotations
@@ -25,21 +25,21 @@ _COMPARISONS: Final[dict[str, Callable[[Any, Any], bool]]] = {
     "gte": operator.ge,
 }
 _TUNING: Final = ("attempts", "timeout", "interval", "debug")
-"""The parameters of ping for which a check has its own values."""
+"""The ping parameters for which a check has its own values."""
 
 
 class NodeAttributes(MutableState):
-    """What rules can ask about the nodes."""
+    """The node attributes that rules can test."""
 
     stored: dict[str, Pairs]
     """The attributes in the CIB, by node."""
     pings: dict[str, tuple[str, int]] = {}
-    """For each attribute of ping: its check, and its value if all hosts answer."""
+    """For each ping attribute: its check, and its value if all hosts respond."""
     labels: dict[str, list[str]] = {}
     """The labels that groups need, each with its nodes."""
 
     def add_ping(self, drafts: Drafts, element: Element, primitive: Primitive) -> None:
-        """Add the check for the agent ping. `element` is the primitive, or the clone around it."""
+        """Add the check for the ping agent. `element` is the primitive, or the clone around it."""
         report, given = drafts.report, primitive.parameters()
         hosts = given["host_list"].value.replace(",", " ").split() if "host_list" in given else []
         targets = tuple(f"ping://{host}" for host in hosts if read_target(f"ping://{host}"))
@@ -64,7 +64,7 @@ class NodeAttributes(MutableState):
         report.carried(primitive.element, f"check {name}")
 
     def check_of(self, rule: Element) -> str:
-        """Return the check that a rule stands for: on every node, it prefers answers to ping. Otherwise return ""."""
+        """Return the check that replaces a rule, if the rule prefers ping connectivity on every node, or else ""."""
         for attribute, (check, best) in self.pings.items():
             if rule.take("score-attribute") == attribute:
                 sign, wanted = 1, {(False, True), (True, True)}
@@ -80,17 +80,17 @@ class NodeAttributes(MutableState):
         return ""
 
     def nodes_of(self, rule: Element) -> list[str] | None:
-        """Return the nodes for which a rule holds. Return None if the CIB alone does not say that."""
+        """Return the nodes that match a rule, or None if the CIB alone cannot tell."""
         found = {node: self._holds(rule, node, {}) for node in self.stored}
         return None if None in found.values() else [node for node, holds in found.items() if holds]
 
     def asked_by(self, rule: Element) -> list[str]:
-        """Return the names of the stored attributes that a rule asks for."""
+        """Return the names of the stored attributes that a rule tests."""
         asked = {one.take("attribute") for one in rule.walk() if one.tag == "expression"}
         return sorted(name for name in asked if any(name in pairs for pairs in self.stored.values()))
 
     def label_of(self, rule: Element, banned: list[str]) -> str:
-        """Return the label, if a rule bans exactly the nodes that lack one value of an attribute. Else return ""."""
+        """Return a label if a rule bans exactly the nodes that lack one attribute value, or else ""."""
         allowed = [node for node in self.stored if node not in banned]
         for one in rule.all("expression") if read_score(rule.take("score")) == -ALWAYS else ():
             name, value = one.take("attribute"), one.take("value").casefold()
@@ -113,7 +113,7 @@ class NodeAttributes(MutableState):
 
 
 def _compare(expression: Element, values: Mapping[str, str], known: set[str]) -> bool | None:
-    """Return the result of an expression. As in Pacemaker, a missing value is less than every other."""
+    """Evaluate an expression. As in Pacemaker, a missing value is less than any other."""
     name, operation, wanted = (expression.take(word) for word in ("attribute", "operation", "value"))
     kind = expression.take("type", "string" if operation in {"eq", "ne"} else "integer")
     is_plain = expression.tag == "expression" and expression.take("value-source", "literal") == "literal"

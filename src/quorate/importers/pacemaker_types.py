@@ -1,6 +1,6 @@
-"""Choose the resource type for an agent of Pacemaker, and turn the parameters of the agent into properties.
+"""Chooses the resource type for a Pacemaker agent, and converts the agent's parameters into properties.
 
-Every property is checked against the definition of its type, as the cluster will check it.
+Every property is validated against its type's definition, as the cluster will do.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.model.secret_rule import is_secret_name, secrets_in_text
 
 FindType = Callable[[str], Manifest | str]
-"""Returns the manifest of the type with this name, or the reason why this machine cannot use the type."""
+"""Returns the manifest of the named type, or the reason why this machine cannot use the type."""
 
 FILE_SYSTEMS: Final = {"ext4", "xfs", "btrfs", "nfs", "cifs"}
 DEVICE_OPTIONS: Final = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "--label": "LABEL"}
-"""The options of `mount` with which the agent Filesystem lets people name a device."""
+"""The `mount` options that the Filesystem agent accepts for naming a device."""
 _CIFS_PASSWORD: Final = re.compile(r"(?:^|,)pass(?:word2?|wd)?=(?:,,|[^,])+|((?:^|,)user(?:name)?=[^,%]*)%[^,]+")
-"""A password among the options of a mount. Two commas stand for one. Old configurations have username=NAME%PASSWORD."""
+"""Matches a password in mount options. Two commas escape one. Old configurations use username=NAME%PASSWORD."""
 LIBVIRT: Final = "qemu:///system"
 COLLECTIVE_UNITS: Final = {
     "postgresql": "postgresql@15-main",
@@ -39,22 +39,22 @@ COLLECTIVE_UNITS: Final = {
     "postfix": "postfix@-",
     "tor": "tor@default",
 }
-"""The units of Debian that only start other units, each with the unit that runs the service."""
+"""Debian's umbrella units, which only start other units, each with the unit that runs the service."""
 INDEPENDENT_AGENTS: Final = {"Dummy", "Stateful"}
-"""The agents of the provider `pacemaker` that do not serve Pacemaker itself."""
+"""The agents of the provider `pacemaker` that work without Pacemaker."""
 COMMON: Final = {one.name: one for one in RESOURCE_PROPERTIES}
 
 
 class Conversion(LocalValue):
-    """A type of Quorate that takes the place of an agent."""
+    """A Quorate type that replaces an agent."""
 
     type: str
     names: Mapping[str, str]
-    """The properties of the type, by the names of the agent's parameters."""
+    """Maps the agent's parameter names to the type's property names."""
     equal: Mapping[str, tuple[str, ...]] = {}
-    """The values of other parameters with which the agent does the same as the type."""
+    """Values of other parameters with which the agent behaves like the type."""
     defaults: Mapping[str, PropertyValue] = {}
-    """The properties for which the agent has another default than the type."""
+    """The properties whose default differs between the agent and the type."""
 
 
 ADDRESS: Final = Conversion(
@@ -101,11 +101,11 @@ REDIS: Final = Conversion("redis", {"port": "port", "user": "user"})
 
 
 class NewResource:
-    """A resource that is being filled. It takes only values that the cluster will accept, and reports all others."""
+    """Builds a resource. It takes only values that the cluster will accept, and reports all others."""
 
     def __init__(self, report: ImportReport, name: str, type_name: str, manifest: Manifest | None) -> None:
         self.report, self.name, self.manifest = report, name, manifest
-        """`manifest` is None if this machine does not have the type. Then properties cannot be checked."""
+        """`manifest` is None if this machine lacks the type. Properties cannot be validated then."""
         self.draft = DraftResource(type_name)
 
     @property
@@ -114,7 +114,7 @@ class NewResource:
         return self.draft.type.startswith(("ocf:", AGENT_TYPES))
 
     def set_property(self, part: Part, name: str, value: PropertyValue) -> bool:
-        """Set a property of the type, and return True. If the type does not accept the value, report `part`."""
+        """Set a type-specific property and return True. If the value is invalid, report `part` instead."""
         if self.manifest is None:
             definition = PropertyDefinition(
                 name=name, kind=PropertyKind.STRING, words="", secret=is_secret_name(name), may_be_secret=True
@@ -141,7 +141,7 @@ class NewResource:
         return True
 
     def set_common(self, part: Part, name: str, value: PropertyValue) -> bool:
-        """Set a property that every resource has, and return True. If the value is not allowed, report `part`."""
+        """Set a common property and return True. If the value is invalid, report `part` instead."""
         if not self._fits(part, COMMON[name], value):
             return False
         self.draft.settings[name] = value
@@ -149,12 +149,12 @@ class NewResource:
         return True
 
     def need_secret(self, part: Part, name: str) -> None:
-        """Name a secret in the file, and tell the administrator to give its value."""
+        """Declare a secret in the file, and tell the administrator to supply its value."""
         self.draft.secrets.append(name)
         self.report.differs(part, warning("import_secret", secret=name, name=self.name))
 
     def require_the_rest(self, part: Part) -> None:
-        """Report the properties that the type requires, and that the source does not have."""
+        """Report the properties that the type requires but the source lacks."""
         for one in self.manifest.properties if self.manifest is not None else ():
             applies = not one.only_with or self.draft.properties.get(one.only_with[0]) in one.only_with[1]
             if one.required and applies and one.name not in (*self.draft.properties, *self.draft.secrets):
@@ -171,7 +171,7 @@ class NewResource:
 
 
 def new_resource(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> NewResource | None:
-    """Return the resource for a primitive that runs on one node. Return None, and report it, if no type can run it."""
+    """Return the resource for a primitive that runs on one node. If no type fits, report it and return None."""
     element, agent, given = primitive.element, primitive.agent, primitive.parameters()
     match primitive.family, primitive.provider:
         case "ocf", "heartbeat" if conversion := _conversion(agent, given):
@@ -184,7 +184,7 @@ def new_resource(report: ImportReport, find: FindType, primitive: Primitive, nam
         case "ocf", provider if provider != "pacemaker" or agent in INDEPENDENT_AGENTS:
             made = _with_agent(_empty(report, find, name, f"ocf:{provider}:{agent}", element), given)
             if made.manifest is not None and (promote := made.manifest.find("promote")) and promote.default:
-                made.draft.properties["promote"] = False  # Pacemaker promotes only copies of a promotable clone
+                made.draft.properties["promote"] = False  # Pacemaker promotes only instances of a promotable clone
         case "systemd" | "service" | "lsb" | "upstart", _:
             unit = agent.removesuffix(".service")
             if isinstance(found := find(f"systemd:{unit}"), str):
@@ -205,7 +205,7 @@ def new_resource(report: ImportReport, find: FindType, primitive: Primitive, nam
 
 
 def new_replicated(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> NewResource | None:
-    """Return the resource for the primitive of a promotable clone. Return None if no type has such replicas."""
+    """Return the resource for a promotable clone's primitive, or None if no type has such replicas."""
     element, given = primitive.element, primitive.parameters()
     match primitive.family, primitive.provider, primitive.agent:
         case "ocf", "heartbeat", "pgsql" | "pgsqlms" as agent:
@@ -232,7 +232,7 @@ def new_replicated(report: ImportReport, find: FindType, primitive: Primitive, n
 
 
 def _conversion(agent: str, given: Pairs) -> Conversion | None:
-    """Return the type that can take the place of an agent with these parameters."""
+    """Return the type that can replace an agent with these parameters."""
     values = {name: pair.value for name, pair in given.items()}
     match agent:
         case "IPaddr2" if values.get("nic") == "lo" and "lvs_support" not in values:
@@ -267,7 +267,7 @@ def _converted(report: ImportReport, find: FindType, name: str, conversion: Conv
     assert isinstance(manifest, Manifest), "every machine has the built-in types"
     made = NewResource(report, name, conversion.type, manifest)
     made.draft.properties |= conversion.defaults
-    # If two parameters have the same property, the later one in the table wins, as in the agent.
+    # If two parameters map to the same property, the later one in the table wins, as in the agent.
     for pair in (given[parameter] for parameter in conversion.names if parameter in given):
         target, value = conversion.names[pair.name], pair.value
         option, _, rest = value.partition(" ")
@@ -294,7 +294,7 @@ def _converted(report: ImportReport, find: FindType, name: str, conversion: Conv
 
 
 def _complete_machine(made: NewResource, primitive: Primitive, given: Pairs) -> None:
-    """Add the name of a virtual machine, and the address for its live migration."""
+    """Add a virtual machine's domain name and its live migration URI."""
     definition = given["config"]
     domain = PurePosixPath(definition.value).stem
     made.set_property(definition.part, "domain", domain)

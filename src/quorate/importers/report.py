@@ -1,7 +1,7 @@
-"""Report what became of each part of a foreign configuration: carried over, not needed, or not carried over.
+"""Reports what became of each part of an imported configuration: carried over, not needed, or left out.
 
-An importer tells the report about the parts that it knows. At the end, the report walks through the whole source, and
-lists everything else as not carried over. So an importer cannot lose a part by overlooking it (decision 0218).
+An importer reports the parts that it knows. At the end, the report walks the whole source and lists everything else as
+not carried over. So an importer cannot silently drop a part (decision 0218).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from quorate.wire.configuration_file import write_file
 
 
 class ImportedLine(Value, frozen=True, kw_only=True):
-    """A part of a foreign configuration, and what it has become. If `result` is empty, Quorate does not need it."""
+    """A part of the source configuration and what it became. An empty `result` means that it is not needed."""
 
     line: int
     source: str
@@ -24,64 +24,63 @@ class ImportedLine(Value, frozen=True, kw_only=True):
 
 
 class Imported(Value, frozen=True, kw_only=True):
-    """The result of an import: the text of a configuration file, and a report about every part of the source."""
+    """The result of an import: the text of a configuration file, and a report on every part of the source."""
 
     text: str
     carried_over: tuple[ImportedLine, ...]
     not_needed: tuple[ImportedLine, ...]
     not_carried_over: tuple[Problem, ...]
-    """What was left out or has another meaning now, each with its line and with what to do."""
+    """The parts that were left out or changed their meaning, each with its line and advice."""
 
 
 State = Literal["unread", "overridden", "read", "closed"]
-"""What the importer has done with a part of the source.
+"""How far the importer has handled a part of the source.
 
-- `unread`: nothing. The report lists the part as not carried over.
-- `overridden`: it has found that another part takes precedence.
-- `read`: it has handled the part, but not yet its details and the parts inside it.
-- `closed`: it has reported the part with everything in it.
-"""
+- `unread`: not at all. The report lists the part as not carried over.
+- `overridden`: another part takes precedence.
+- `read`: the part is handled, but not yet its details and nested parts.
+- `closed`: the part is reported with everything in it."""
 
 
 class Tracked:
-    """The base class of parts, which remembers their line and their state."""
+    """The base class of parts, which holds their line number and state."""
 
     def __init__(self, line: int) -> None:
         self.line = line
         self.state: State = "unread"
 
     def accept(self) -> None:
-        """Note that the part is handled. It gets no line of its own in the report, because its object has one."""
+        """Mark the part as handled. It gets no line in the report, because its parent object has one."""
         if self.state != "closed":
             self.state = "read"
 
 
 class Part(Protocol):
-    """A part of a foreign configuration: an element of XML, or a statement."""
+    """A part of the source configuration: an XML element or a statement."""
 
     line: int
     state: State
 
     @property
     def title(self) -> str:
-        """The words with which the report names the part. They contain no secret."""
+        """The part's name in the report. It contains no secret."""
 
     @property
     def holder(self) -> str:
-        """The name of the object to which the part belongs."""
+        """The name of the object that contains the part."""
 
     def parts(self) -> Sequence[Part]:
-        """Return the parts directly inside this one."""
+        """Return the direct children."""
 
     def unread_details(self) -> Iterable[str]:
-        """Return the attributes or words of the part that the importer has not asked for."""
+        """Return the part's attributes or arguments that the importer has not read."""
 
     def accept(self) -> None:
-        """Note that the part is handled."""
+        """Mark the part as handled."""
 
 
 class ImportReport:
-    """Collects the report while the configuration `source` is read."""
+    """Collects the report while the configuration `source` is imported."""
 
     def __init__(self, source: Part) -> None:
         self._source = source
@@ -89,43 +88,43 @@ class ImportReport:
         self._problems: list[tuple[int, Problem]] = []
         self._unneeded: list[Part] = []
         self._matter: set[Part] = set()
-        """The parts that were carried over or left out. Such a default can still be needless for another object."""
+        """The parts that were carried over or left out. Such a default can still be unneeded for another object."""
         source.accept()
 
     def carried(self, part: Part, result: str) -> None:
-        """Note what a part has become."""
+        """Record what a part was converted to."""
         part.accept()
         self._matter.add(part)
         self._lines.append(ImportedLine(line=part.line, source=part.title, result=result))
 
     def unneeded(self, part: Part) -> None:
-        """Note that a part has no effect, or that Quorate does the same without it."""
+        """Record that a part has no effect, or that Quorate behaves the same without it."""
         part.accept()
         self._unneeded.append(part)
 
     def unused(self, part: Part, why: str) -> None:
-        """Note that the source itself does not use a part, so that nothing in the part matters."""
+        """Record that the source itself does not use a part, so nothing in it matters."""
         part.state = "closed"
         self._lines.append(ImportedLine(line=part.line, source=f"{part.title}, {why}"))
 
     def differs(self, part: Part, problem: Problem) -> None:
-        """Note that a part was carried over, but that its meaning is not the same."""
+        """Record that a part was carried over with a different meaning."""
         part.accept()
         self._problems.append((part.line, replace(problem, where=f"line {part.line}")))
 
     def left_out(self, part: Part, problem: Problem | None = None) -> None:
-        """Note that a part was left out, with everything in it. `problem` can say why, and what to do instead."""
+        """Record that a part was left out with everything in it. `problem` can say why, and what to do instead."""
         self._matter.add(part)
         self.differs(part, problem or warning("import_setting", setting=part.title, name=part.holder))
         part.state = "closed"
 
     def problems(self) -> tuple[Problem, ...]:
-        """Return all problems in the order of their lines. Every part that is still unread becomes a problem."""
+        """Return all problems in line order. Every part that is still unread becomes a problem."""
         self._report_rest(self._source)
         return tuple(problem for _, problem in sorted(dict.fromkeys(self._problems), key=lambda one: one[0]))
 
     def finish(self, configuration: Configuration, name: str, notes: Sequence[str] = ()) -> Imported:
-        """Return the configuration file, which begins with `notes` and the report. `name` is the name of the source."""
+        """Return the configuration file, headed by `notes` and the report. `name` is the source's name."""
         problems = self.problems()
         needless = (
             ImportedLine(line=one.line, source=f"{one.title} of {one.holder}")

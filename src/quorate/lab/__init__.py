@@ -1,1 +1,1 @@
-"""Run a lab: a cluster of real nodes on one machine, for tests and demonstrations."""
+"""The lab: a cluster of real nodes on one host, for tests and demos."""

@@ -1,7 +1,7 @@
-"""Define the interface between a lab and its backend, which runs the lab's machines on this computer.
+"""The interface between a lab and its backend, which runs the lab's machines on this host.
 
-There are three backends: `namespaces` and `virtual_machines` (need root), and `loopback` (for every user). This module
-also finds out which process of a node has which role.
+There are three backends: `namespaces` and `virtual_machines` (both need root), and `loopback` (unprivileged). This
+module also determines the role of each process of a node.
 """
 
 from __future__ import annotations
@@ -33,15 +33,15 @@ MODULES: Final = {
     "storage": "quorate.node.quorum.storage_process",
 }
 ROLES: Final = (*MODULES, "etcd", "quorum")
-"""The roles of a node's processes. With its role, each process can be killed or stopped alone."""
+"""The roles of a node's processes. Each process can be killed or stopped individually by its role."""
 
 EFFECT_LIMIT_S: Final = 5.0
-"""Seconds to wait for the effect of a signal. A process that does not react in this time is blocked in the kernel."""
+"""Seconds to wait for a signal to take effect. A process that takes longer is blocked in the kernel."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cut:
-    """A fault in which one network drops all frames from one machine to another, without an error to the sender."""
+    """A one-way partition: one network silently drops all frames from one machine to another."""
 
     sender: str
     receiver: str
@@ -49,53 +49,52 @@ class Cut:
 
 
 class Backend(Protocol):
-    """Runs the machines and networks of a lab. Every method returns when its effect is complete."""
+    """Runs the machines and networks of a lab. Every method blocks until its effect is complete."""
 
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
-        """Make a machine and connect its networks. On the new machine, only the first process runs.
+        """Create a machine and connect its networks. Only the init process runs on it.
 
-        A machine with systemd also starts its services. With `bare`, its node does not start.
+        A machine with systemd also starts its services. With `bare`, its node is not started.
         """
 
     def power_off(self, machine: Machine) -> None:
-        """Disconnect the machine's networks, then kill all its processes at once.
+        """Disconnect the machine's networks, then kill all its processes simultaneously.
 
-        A machine in namespaces also loses the data that it has not synced.
+        A namespace machine also loses its unsynced data.
         """
 
     def is_on(self, machine: Machine) -> bool:
-        """Return True if the machine has power."""
+        """Return True if the machine is powered on."""
 
     def is_frozen(self, machine: Machine) -> bool:
         """Return True if the machine is frozen."""
 
     def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command for this computer that runs the command `words` on the machine."""
+        """Return the host command that runs `words` on the machine."""
 
     def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that starts a service on the machine, and does not wait for its end.
+        """Return a command that starts a background service on the machine.
 
-        If possible, the service is alone in a control group that is delegated to it, as systemd would start it.
+        If possible, the service gets its own delegated cgroup, as it would under systemd.
         """
 
     def execution_target(self, machine: Machine) -> commands.ExecutionTarget:
-        """Return the control group and namespaces that a process must join to run on the machine."""
+        """Return the cgroup and namespaces that a process must join to run on the machine."""
 
     def network_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that runs the command `words` on this computer, but with the network of the machine.
+        """Return a command that runs `words` on the host, but in the machine's network.
 
-        The process that is started with the returned command is the program in `words` itself, so it gets signals
-        directly.
+        The started process is the program in `words` itself, so it receives signals directly.
         """
 
     def environment(self, machine: Machine) -> dict[str, str]:
         """Return the environment variables for commands on the machine."""
 
     def processes(self, machine: Machine) -> list[int]:
-        """Return the ids of all processes of the machine, as this computer numbers them."""
+        """Return the host PIDs of all of the machine's processes."""
 
     def node_processes(self, machine: Machine) -> dict[str, list[int]]:
-        """Return the processes of the machine's node by their role, with the ids that `kill` and `stop` take."""
+        """Return the node's processes by role, with the PIDs that `kill` and `stop` take."""
 
     def kill(self, machine: Machine, pids: Sequence[int]) -> None:
         """Kill processes of the machine's node with SIGKILL."""
@@ -107,36 +106,36 @@ class Backend(Protocol):
         """Disconnect the machine's networks, then freeze all its processes."""
 
     def unfreeze(self, machine: Machine) -> None:
-        """Connect the machine's networks, and let all its processes continue."""
+        """Reconnect the machine's networks, and thaw all its processes."""
 
     def cut(self, cuts: Iterable[Cut]) -> None:
-        """Drop all frames of these connections from now on."""
+        """Drop all frames on these links from now on."""
 
     def heal(self) -> None:
-        """Let all cut connections work again."""
+        """Remove all partitions."""
 
     def cuts(self) -> list[Cut]:
-        """Return all connections that are cut now."""
+        """Return all current partitions."""
 
 
 class SharedKernel(abc.ABC):
-    """The part of a backend for machines whose processes are processes of this computer."""
+    """The base of backends whose machines' processes run on the host's kernel."""
 
     @abc.abstractmethod
     def processes(self, machine: Machine) -> list[int]:
-        """Return the ids of all processes of the machine."""
+        """Return the PIDs of all of the machine's processes."""
 
     def node_processes(self, machine: Machine) -> dict[str, list[int]]:
-        """Return the processes of the machine's node by their role."""
+        """Return the node's processes by role."""
         return processes_by_role(self.processes(machine))
 
     def kill(self, machine: Machine, pids: Sequence[int]) -> None:
-        """Kill processes with SIGKILL, and wait until they have ended."""
+        """Kill processes with SIGKILL, and wait until they have exited."""
         del machine
         kill(pids)
 
     def stop(self, machine: Machine, pids: Sequence[int]) -> None:
-        """Stop processes with SIGSTOP, and wait until they do not run any more."""
+        """Send SIGSTOP to processes, and wait until they are stopped."""
         del machine
         stop(pids)
 
@@ -144,9 +143,9 @@ class SharedKernel(abc.ABC):
 def run(
     backend: Backend, machine: Machine, words: Sequence[str], *, limit_s: float | None = None, capture: bool = False
 ) -> subprocess.CompletedProcess[str]:
-    """Run a command on the machine and wait for its end. With `capture`, return the output instead of showing it.
+    """Run a command on the machine and wait for it. With `capture`, return the output instead of showing it.
 
-    With `capture`, a `quorate` command is forked from a process that has loaded `quorate` already, to save time.
+    With `capture`, a `quorate` command is forked from a process that has already imported `quorate`, to save time.
     """
     own = len(commands.PROGRAM)
     if capture and tuple(words[:own]) == commands.PROGRAM:
@@ -163,18 +162,18 @@ def run(
 
 
 def error_text(done: subprocess.CompletedProcess[str]) -> str:
-    """Return what a failed program has printed, in one line."""
+    """Return a failed program's output as one line."""
     return " ".join((done.stderr or done.stdout).split()) or f"exit status {done.returncode}"
 
 
 def start(backend: Backend, machine: Machine, words: Sequence[str], log: Path) -> None:
-    """Start a command on the machine without a terminal, and do not wait for its end. Its output goes to `log`.
+    """Start a background command on the machine, without a terminal. Its output goes to `log`.
 
-    The first process of the machine becomes its parent. With a parent outside, each power loss would have to wait until
-    the first process of this computer has read the exit status, which takes seconds in some containers.
+    The machine's init process becomes its parent. With a parent outside, each power loss would have to wait for the
+    host's init to reap it, which takes seconds in some containers.
     """
     with log.open("ab") as file:
-        subprocess.Popen(  # the program ends with its machine; no process waits for its end
+        subprocess.Popen(  # the program dies with its machine; nothing waits for it
             backend.service_command(machine, words),
             env=backend.environment(machine),
             stdin=subprocess.DEVNULL,
@@ -184,7 +183,7 @@ def start(backend: Backend, machine: Machine, words: Sequence[str], log: Path) -
 
 
 def base_environment() -> dict[str, str]:
-    """Return the caller's environment, with the programs of this installation first in PATH."""
+    """Return the caller's environment, with this installation's programs first in PATH."""
     path = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
     return {**os.environ, "PATH": path}
 
@@ -197,7 +196,7 @@ def role_of(arguments: Sequence[str]) -> str | None:
 
 
 def processes_by_role(pids: Iterable[int]) -> dict[str, list[int]]:
-    """Return which of the processes in `pids` belong to a node, by their role in the node."""
+    """Return those of `pids` that belong to a node, by role."""
     found: dict[str, list[int]] = {}
     for pid in pids:
         with contextlib.suppress(OSError):
@@ -213,14 +212,14 @@ def is_stopped(pid: int) -> bool:
 
 
 def send(pids: Iterable[int], number: signal.Signals) -> None:
-    """Send a signal to all processes in `pids`, one directly after the other."""
+    """Send a signal to all `pids` in quick succession."""
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, number)
 
 
 def kill(pids: Iterable[int]) -> None:
-    """Kill all processes in `pids` with SIGKILL, one directly after the other, and wait until they have ended."""
+    """Send SIGKILL to all `pids` in quick succession, and wait until they have exited."""
     handles = []
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
@@ -235,7 +234,7 @@ def kill(pids: Iterable[int]) -> None:
 
 
 def stop(pids: Sequence[int]) -> None:
-    """Stop all processes in `pids` with SIGSTOP, and wait until they do not run any more."""
+    """Send SIGSTOP to all `pids`, and wait until they are stopped."""
     send(pids, signal.SIGSTOP)
     deadline_s = time.monotonic() + EFFECT_LIMIT_S
     while any(Path(f"/proc/{pid}").exists() and not is_stopped(pid) for pid in pids):

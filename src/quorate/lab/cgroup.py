@@ -1,7 +1,7 @@
-"""List, freeze and kill all processes of a lab machine at once, with control groups version 2.
+"""Lists, freezes and kills all processes of a lab machine together, using cgroup v2.
 
-Freezing and killing need no controller, so this module does not change the control groups above the lab's groups. After
-a command, this module waits until the kernel reports its effect in `cgroup.events`.
+Freezing and killing need no controller, so this module does not change the cgroups above the lab's. After each command,
+it waits until the kernel reports the effect in `cgroup.events`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ KILL_AGAIN_S: Final = 0.1
 
 
 def find_root() -> Path | None:
-    """Return the folder where control groups of version 2 are mounted and writable, or None."""
+    """Return the writable cgroup v2 mount point, or None."""
     for line in Path("/proc/self/mounts").read_text().splitlines():
         _, place, kind, *_ = line.split()
         if kind == "cgroup2" and os.access(place, os.W_OK):
@@ -29,22 +29,22 @@ def find_root() -> Path | None:
 
 
 def processes(group: Path) -> list[int]:
-    """Return the ids of all processes in a control group and in the groups below it."""
+    """Return the PIDs of all processes in a cgroup and its descendants."""
     found: list[int] = []
     for folder, _, _ in os.walk(group):
-        with contextlib.suppress(OSError):  # the group may disappear meanwhile
+        with contextlib.suppress(OSError):  # the cgroup may disappear concurrently
             found += [int(line) for line in (Path(folder) / "cgroup.procs").read_text().split()]
     return found
 
 
 def freeze(group: Path, *, frozen: bool) -> None:
-    """Freeze or continue all processes in a control group, and wait until the kernel reports that this is done."""
+    """Freeze or thaw a cgroup, and wait until the kernel reports completion."""
     (group / "cgroup.freeze").write_text("1" if frozen else "0")
     _wait(group, "frozen", "1" if frozen else "0")
 
 
 def is_frozen(group: Path) -> bool:
-    """Return True if the control group is frozen."""
+    """Return True if the cgroup is frozen."""
     try:
         return (group / "cgroup.freeze").read_text().strip() == "1"
     except FileNotFoundError:
@@ -52,9 +52,9 @@ def is_frozen(group: Path) -> bool:
 
 
 def kill(group: Path) -> bool:
-    """Kill every process in a control group, frozen or not. Return True if the group is empty afterwards.
+    """Kill every process in a cgroup, frozen or not. Return True if it is empty afterwards.
 
-    The function kills repeatedly, because a process that was just starting may join the group after the first kill.
+    The kill is repeated, because a process that is just starting may join the cgroup after the first one.
     """
     deadline_s = time.monotonic() + WAIT_LIMIT_S
     while time.monotonic() < deadline_s:
@@ -66,10 +66,7 @@ def kill(group: Path) -> bool:
 
 
 def remove(group: Path) -> bool:
-    """Kill all processes in a control group, then remove this group and all groups below it.
-
-    Return True if the control group does not exist any more.
-    """
+    """Kill all processes in a cgroup, then remove it and its descendants. Return True if it is gone."""
     deadline_s = time.monotonic() + WAIT_LIMIT_S
     while group.exists() and time.monotonic() < deadline_s:
         if not kill(group):
@@ -81,10 +78,7 @@ def remove(group: Path) -> bool:
 
 
 def _wait(group: Path, key: str, value: str, limit_s: float = WAIT_LIMIT_S) -> bool:
-    """Wait until the kernel reports `value` for `key` in `cgroup.events`, or until the group is removed.
-
-    Return False if neither happens within the time limit.
-    """
+    """Wait until `cgroup.events` reports `value` for `key`, or the cgroup is removed. Return False on timeout."""
     deadline_s = time.monotonic() + limit_s
     with _until_removed(), (group / "cgroup.events").open("rb", buffering=0) as events:
         poller = select.poll()
@@ -102,7 +96,7 @@ def _wait(group: Path, key: str, value: str, limit_s: float = WAIT_LIMIT_S) -> b
 
 @contextlib.contextmanager
 def _until_removed() -> Iterator[None]:
-    """End this context without an error if the control group was removed. All other errors are raised."""
+    """Suppress the errors that mean that the cgroup was removed."""
     try:
         yield
     except OSError as problem:

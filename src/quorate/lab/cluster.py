@@ -1,9 +1,8 @@
-"""Make a lab, find it again in the next command, inject faults into it, and remove it.
+"""Creates a lab, finds it again in later commands, injects faults into it, and removes it.
 
-`Lab.make` first writes the plan and the ledger, which lists everything that the lab changes on the machine. Therefore
-`quorate lab down` can also remove a lab that was made only in part. A lock on the lab's folder ensures that only one
-command at a time changes the lab. Functions that inject a fault return the boot time at which the fault began. With
-this time, the fault can be found in the record of a prober.
+`Lab.make` first writes the plan and the ledger, which lists everything that the lab changes on the host. So `quorate
+lab down` can also remove a partially created lab. A lock on the lab's directory serializes the commands that change it.
+Fault injection methods return the boot time at which the fault began, which locates the fault in a prober's record.
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ from quorate.runtime.clock import boot_time_s
 
 LOCK_LIMIT_S: Final = 10.0
 OTHERS: Final = "others"
-"""In a command that cuts networks, this word stands for all machines except the other machine in the command."""
+"""In a partition command, the keyword for all machines except the other one named."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +60,7 @@ class MachineStatus:
 
 
 class Lab:
-    """Changes a lab that exists already: injects faults, and starts and stops machines."""
+    """An existing lab: injects faults, and starts and stops machines."""
 
     def __init__(self, plan: Plan, folder: Path) -> None:
         self.plan = plan
@@ -74,14 +73,14 @@ class Lab:
 
     @property
     def virtual(self) -> VirtualMachines:
-        """Return the backend for faults that only virtual machines can have. Raise LabError in other labs."""
+        """Return the backend for faults that need virtual machines. Raise LabError in other labs."""
         if not isinstance(self.backend, VirtualMachines):
             raise LabError("lab_without_virtual_machines", lab=self.plan.name)
         return self.backend
 
     @property
     def has_weak_isolation(self) -> bool:
-        """True if nodes of this lab run programs without PID namespaces."""
+        """True if this lab's nodes run programs without PID namespaces."""
         return any((self.folder / machine.name / MARKER).exists() for machine in self.plan.node_machines)
 
     @staticmethod
@@ -104,10 +103,7 @@ class Lab:
         console: bool = True,
         hardware: Hardware | None = None,
     ) -> Lab:
-        """Make a lab whose machines have power and networks, but no cluster yet.
-
-        If this fails, remove the lab again.
-        """
+        """Create a lab whose machines have power and networks, but no cluster yet. Remove it again on failure."""
         folder = default_folder(name)
         block = os.environ.get(BLOCK_ENVIRONMENT, LOOPBACK_BLOCK)
         systemd = systemd or hardware is not None
@@ -141,19 +137,19 @@ class Lab:
         return lab
 
     def recipe(self, say: Say, program: tuple[str, ...] = ("quorate",)) -> Recipe:
-        """Return the object that starts a cluster in this lab."""
+        """Return the object that bootstraps a cluster in this lab."""
         return Recipe(self.plan, self.backend, self.folder, say, program)
 
     def machine(self, name_or_number: str | int) -> Machine:
-        """Return the machine for a word such as `2`, `node2` or `client`."""
+        """Return the machine for a name or number such as `2`, `node2` or `client`."""
         return self.plan.machine(str(name_or_number))
 
     def status(self) -> tuple[list[MachineStatus], list[Cut]]:
-        """Return the status of every machine, and all cuts."""
+        """Return the status of every machine, and all partitions."""
         return [self._status(machine) for machine in self.plan.machines if machine.number], self.backend.cuts()
 
     def power_off(self, name_or_number: str | int) -> float:
-        """Switch a machine of the lab off, as if its power cable was pulled."""
+        """Power off a machine, as if its power cable were pulled."""
         machine = self.machine(name_or_number)
         with self.alone():
             began_s = boot_time_s()
@@ -161,7 +157,7 @@ class Lab:
         return began_s
 
     def power_on(self, name_or_number: str | int, program: tuple[str, ...] | None = ("quorate",)) -> float:
-        """Switch a machine of the lab on. Its node also starts, unless `program` is None."""
+        """Power on a machine. Its node also starts, unless `program` is None."""
         machine = self.machine(name_or_number)
         with self.alone():
             if self.backend.is_on(machine):
@@ -177,7 +173,7 @@ class Lab:
         return began_s
 
     def storage(self, name_or_number: str | int, *, present: bool) -> float:
-        """Take the shared folder of the lab away from a machine, or give it back."""
+        """Unmount the lab's shared directory on a machine, or mount it again."""
         machine = self.machine(name_or_number)
         if not self.plan.namespaces:
             raise LabError("lab_without_namespaces", missing="storage to take away")
@@ -199,8 +195,8 @@ class Lab:
     ) -> float:
         """Drop all packets from one machine to another.
 
-        Unless `one_way` is True, also drop packets in the other direction. The word `others` means all machines except
-        the other one.
+        Unless `one_way` is True, also drop the reverse direction. `others` means all machines except the other one
+        named.
         """
         chosen = parse_networks(tuple(networks))
         pairs = self._pairs(str(sender), str(receiver))
@@ -219,7 +215,7 @@ class Lab:
         return began_s
 
     def silence(self, networks: Sequence[str] = ()) -> float:
-        """Drop all packets between all machines, as a switch that restarts does. Without `networks`, on all of them."""
+        """Simulate a network outage, like a switch restart: drop all packets on `networks` (default: all)."""
         machines = [machine for machine in self.plan.machines if machine.name != SWITCH]
         pairs = list(itertools.permutations(machines, 2))
         began_s = boot_time_s()
@@ -232,13 +228,13 @@ class Lab:
         return began_s
 
     def heal(self) -> float:
-        """Let all cut connections between machines work again."""
+        """Remove all partitions."""
         began_s = boot_time_s()
         self.backend.heal()
         return began_s
 
     def freeze(self, name_or_number: str | int, role: str | None = None) -> float:
-        """Freeze a machine and disconnect its networks. If `role` is given, only stop this process of the node."""
+        """Freeze a machine and disconnect its networks. With `role`, only send SIGSTOP to that process."""
         machine = self.machine(name_or_number)
         with self.alone():
             if role is not None:
@@ -253,7 +249,7 @@ class Lab:
         return began_s
 
     def unfreeze(self, name_or_number: str | int) -> float:
-        """Let a machine that `freeze` has frozen run again."""
+        """Resume a machine after `freeze`."""
         machine = self.machine(name_or_number)
         with self.alone():
             began_s = boot_time_s()
@@ -261,9 +257,9 @@ class Lab:
         return began_s
 
     def kill(self, name_or_number: str | int, roles: Sequence[str]) -> float:
-        """Kill processes of a node with SIGKILL. The role `all` means all processes of the node.
+        """Kill processes of a node with SIGKILL. The role `all` means all of them.
 
-        All processes are found before the first one is killed.
+        All processes are looked up before the first one is killed.
         """
         machine = self.machine(name_or_number)
         found = self._processes(machine, ROLES if "all" in roles else roles)
@@ -272,12 +268,12 @@ class Lab:
         return began_s
 
     def execute(self, name_or_number: str | int, words: Sequence[str]) -> int:
-        """Run a command on a machine of the lab, with the caller's terminal. Return the exit status of the command."""
+        """Run a command on a machine, with the caller's terminal. Return its exit status."""
         return backends.run(self.backend, self.machine(name_or_number), words).returncode
 
     @contextlib.contextmanager
     def alone(self) -> Iterator[None]:
-        """Prevent that other commands change this lab during this context."""
+        """Hold the lab's lock, so that no other command changes the lab."""
         with _locked(self.folder):
             yield
 
@@ -315,9 +311,9 @@ def _both_on(network: Network, one: Machine, other: Machine) -> bool:
 
 
 def clear(folder: Path) -> bool:
-    """Remove the lab in a folder, even if the lab was made only in part. Return False if the folder does not exist.
+    """Remove the lab in a directory, even a partially created one. Return False if there is no directory.
 
-    Raise LabError if a part of the lab cannot be removed.
+    Raise LabError if part of the lab cannot be removed.
     """
     if not folder.exists():
         return False
@@ -333,7 +329,7 @@ def clear(folder: Path) -> bool:
                 left.append(problem.problem.what)
         if left:
             raise LabError("lab_not_deleted", folder=folder, problems="; ".join(left))
-        # Delete the ledger last. As long as it exists, the next attempt knows that this folder belongs to a lab.
+        # Delete the ledger last: while it exists, a retry knows that this directory belongs to a lab.
         for entry in sorted(folder.iterdir(), key=lambda path: path.name == LEDGER_FILE):
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
         folder.rmdir()
@@ -344,9 +340,9 @@ def clear(folder: Path) -> bool:
 
 
 def _require_own(folder: Path) -> None:
-    """Raise LabError if another user owns the folder of a lab, or could replace it.
+    """Raise LabError if another user owns the lab's directory or could replace it.
 
-    Root enters the namespaces of the processes that the folder names, so another user could run programs as root.
+    Root enters the namespaces of the processes listed there, so another user could run programs as root.
     """
     try:
         with locate_file(str(folder), follow=False) as location:

@@ -1,10 +1,10 @@
-"""Start a cluster on the machines of a new lab, with the following commands.
+"""Bootstraps a cluster on the machines of a new lab, with these commands.
 
     node 1         quorate cluster create, quorate node run
     every other    quorate token create (on node 1), quorate node join, quorate node run
 
-A token is valid for one join, so each node gets its own token. A node that has just started does not answer for a
-moment. Therefore a command that fails at first is repeated until the node is ready.
+A token is valid for one join, so each node gets its own. A node does not respond right after its start, so failed
+commands are retried until it is ready.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ READY_LIMIT_S: Final = 30.0
 COMMAND_LIMIT_S: Final = 60.0
 RETRY_PAUSE_S: Final = 0.1
 FEW_NODES: Final = 10
-"""Each further node joins only when the processors have time again, because a join causes work on every node."""
+"""Beyond this many nodes, each one joins only when CPU time is free, because a join loads every node."""
 FREE_CORES: Final = 0.3
 RUN_LOG: Final = "node.log"
 
@@ -39,7 +39,7 @@ _WRITE_SETTINGS: Final = read_script(__file__, "write-settings")
 
 
 def idle_cores(seconds: float) -> float:
-    """Return how many cores of this computer are idle on average in the next seconds."""
+    """Return the average number of idle cores on this host over the next `seconds`."""
 
     def idle_s() -> float:
         return float(Path("/proc/uptime").read_text().split()[1])
@@ -50,7 +50,7 @@ def idle_cores(seconds: float) -> float:
 
 
 def wait_for_processors() -> None:
-    """Wait until `FREE_CORES` of this computer were idle for a second, but not longer than `READY_LIMIT_S`."""
+    """Wait until `FREE_CORES` have been idle for a second, or for at most `READY_LIMIT_S`."""
     for _ in range(int(READY_LIMIT_S)):
         if idle_cores(1.0) >= FREE_CORES:
             return
@@ -58,7 +58,7 @@ def wait_for_processors() -> None:
 
 @dataclass(frozen=True, slots=True)
 class Recipe:
-    """Starts the cluster of one lab. `program` has the first words of every command; tests replace them."""
+    """Bootstraps the cluster of one lab. `program` is the argv prefix of every command; tests replace it."""
 
     plan: Plan
     backend: Backend
@@ -66,19 +66,19 @@ class Recipe:
     say: Say
     program: tuple[str, ...] = ("quorate",)
     settings: tuple[str, ...] = ()
-    """More lines for node.toml."""
+    """Extra lines for node.toml."""
 
     def bring_up(self, nodes: int | None = None) -> None:
-        """Start the nodes one after the other, because the database takes only one new member at a time.
+        """Start the nodes one by one, because etcd accepts only one new member at a time.
 
-        With `nodes`, only so many machines become nodes.
+        With `nodes`, only that many machines become nodes.
         """
         first, *others = self.plan.node_machines[:nodes]
         self.create(first)
         self.run(first)
         if isinstance(self.backend, VirtualMachines):
             self.backend.share_profile(first)
-            # no heartbeats on the networks for storage and control
+            # no heartbeats on the storage and control networks
             self.run_with_retries(first, "cluster", "set", "default_network_role=none")
         else:
             self.run_with_retries(first, "status")
@@ -93,7 +93,7 @@ class Recipe:
             self.share_record(first)
 
     def wait_until_up(self) -> None:
-        """Wait until the cluster has admitted all its nodes, but not longer than `READY_LIMIT_S`."""
+        """Wait until the cluster has admitted all its nodes, or for at most `READY_LIMIT_S`."""
         deadline_s = time.monotonic() + READY_LIMIT_S * self.plan.slow
         while time.monotonic() < deadline_s:
             listed = json.loads(self.run_with_retries(self.plan.node_machines[0], "node", "list", "--json"))
@@ -103,13 +103,13 @@ class Recipe:
         self.say("not all nodes are up yet; see why: quorate lab exec 1 -- quorate status")
 
     def share_quorum(self, machine: Machine) -> None:
-        """Use the folder that all machines share as the quorum storage, and wait until the quorum resource votes."""
+        """Use the shared directory as the quorum storage, and wait until the quorum resource votes."""
         words = ["quorum", "set", "node_and_disk_majority", "--directory", self.plan.quorum_path(self.folder)]
         self._run_checked(machine, *words, "--wait", "--timeout", "50")
         self.say(f"the quorum resource votes; its storage is {self.plan.quorum_path(self.folder)} on every node")
 
     def share_record(self, machine: Machine) -> None:
-        """Use the shared folder for a light witness, and wait until either node may go on alone."""
+        """Use the shared directory for a light witness, and wait until either node may continue alone."""
         words = ["quorum", "set", "light_witness", "--share", self.plan.quorum_path(self.folder)]
         self.run_with_retries(machine, *words)  # the cluster refuses the command until the other node is up
         self.run_with_retries(machine, *words, "--wait", "--timeout", "50")
@@ -127,14 +127,11 @@ class Recipe:
         self.say(f"{machine.name} has created cluster {self.plan.name}")
 
     def token(self, machine: Machine) -> str:
-        """Return a token with which one machine can join, as soon as this node can make a token."""
+        """Create a join token on this node, retrying until it is ready."""
         return self.run_with_retries(machine, "token", "create", "--quiet").split()[-1]
 
     def run_with_retries(self, machine: Machine, *words: str) -> str:
-        """Repeat a command until it succeeds, and return its output.
-
-        A node that was just started does not answer at first.
-        """
+        """Retry a command until it succeeds, and return its output. A node does not respond right after its start."""
         deadline_s = time.monotonic() + READY_LIMIT_S * self.plan.slow
         while True:
             done = self._run_command(machine, *words)
@@ -145,15 +142,15 @@ class Recipe:
             time.sleep(RETRY_PAUSE_S)
 
     def join(self, machine: Machine, token: str) -> None:
-        """Make this machine a node of the cluster."""
+        """Join this machine to the cluster."""
         self._write_settings(machine)
         self._run_checked(machine, "node", "join", token, "--node-name", machine.name, *self._networks(machine))
         self.say(f"{machine.name} has joined the cluster")
 
     def run(self, machine: Machine) -> None:
-        """Start the node on a machine. The node runs until the machine loses power.
+        """Start the node on a machine. It runs until the machine loses power.
 
-        On a machine with systemd, the node also starts at each boot.
+        On a machine with systemd, the node also starts at every boot.
         """
         if self.plan.systemd:
             words = shell_command(_ENABLE_NODE)
@@ -166,7 +163,7 @@ class Recipe:
         self.say(f"{machine.name} is started")
 
     def log(self, machine: Machine) -> Path:
-        """Return the path of the log file to which the node on a machine writes."""
+        """Return the path of the node's log file."""
         return self.folder / machine.name / (CONSOLE_LOG if self.plan.hardware else RUN_LOG)
 
     @property
@@ -174,9 +171,9 @@ class Recipe:
         return COMMAND_LIMIT_S * self.plan.slow
 
     def _write_settings(self, machine: Machine) -> None:
-        """Write the settings that the nodes of this lab need.
+        """Write the settings that this lab's nodes need.
 
-        Without namespaces, a node would change the network of this computer if the lab runs as root.
+        Without namespaces, a node would change the host's network if the lab runs as root.
         """
         lines = [] if self.plan.namespaces else ["address_guard = false", "manage_fabric = false"]
         lines += [] if self.plan.console else ["console_port = 0"]
@@ -198,7 +195,7 @@ class Recipe:
     def _run_checked(self, machine: Machine, *words: str) -> None:
         done = self._run_command(machine, *words)
         if done.returncode:
-            raise self._failure(machine, ("quorate", *words[:2]), done)  # a token among the other words is secret
+            raise self._failure(machine, ("quorate", *words[:2]), done)  # later arguments may contain a secret token
 
     def _failure(self, machine: Machine, words: Sequence[str], done: subprocess.CompletedProcess[str]) -> LabError:
         command, problem = " ".join(words), error_text(done)

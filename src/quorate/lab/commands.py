@@ -1,6 +1,6 @@
-"""Run `quorate` commands on the machines of a lab without starting Python again for each command.
+"""Runs `quorate` commands on lab machines without starting a new Python interpreter for each.
 
-This module sends the commands to the program `cli.forked_commands`, and starts that program at the first command.
+The commands go to the fork server `cli.forked_commands`, which is started on first use.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from quorate.model.base import Value, encode
 from quorate.runtime.own_programs import python_module
 
 PROGRAM: Final = python_module("quorate")
-"""The first words of a command that this module can run."""
+"""The argv prefix of the commands that this module can run."""
 
 
 class ExecutionTarget(Value, frozen=True, kw_only=True):
-    """The control group and the namespaces that a process must join to run on a machine of the lab.
+    """The cgroup and namespaces that a process must join to run on a lab machine.
 
     The fields are empty if the lab has no namespaces.
     """
@@ -42,9 +42,9 @@ class Request(Value, frozen=True, kw_only=True):
 def run(
     execution_target: ExecutionTarget, words: Sequence[str], environment: Mapping[str, str], limit_s: float | None
 ) -> subprocess.CompletedProcess[str]:
-    """Run `quorate` with the arguments `words` on a machine, and wait for its end.
+    """Run `quorate` with the given arguments on a machine, and wait for it to exit.
 
-    Raise subprocess.TimeoutExpired if the command takes longer than `limit_s`.
+    Raise subprocess.TimeoutExpired if it takes longer than `limit_s`.
     """
     request = Request(execution_target=execution_target, words=tuple(words), environment=dict(environment))
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -53,7 +53,7 @@ def run(
             socket.send_fds(_loaded(), [encode(request)], [there.fileno(), output.fileno(), errors.fileno()])
         here.settimeout(limit_s)
         try:
-            status = int(here.recv(16) or -signal.SIGKILL)  # no answer: the machine has lost power
+            status = int(here.recv(16) or -signal.SIGKILL)  # no response: the machine has lost power
         except TimeoutError:
             assert limit_s is not None
             raise subprocess.TimeoutExpired(list(words), limit_s, _written(output), _written(errors)) from None
@@ -70,7 +70,7 @@ def _written(file: BinaryIO) -> bytes:
 
 @functools.cache
 def _loaded() -> socket.socket:
-    """Start the process that loads `quorate` once. Return the socket to which commands are sent."""
+    """Start the fork server, which imports `quorate` once. Return the socket for sending commands."""
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with there:
         words = python_module("quorate.cli.forked_commands", str(there.fileno()))

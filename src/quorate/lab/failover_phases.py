@@ -1,8 +1,7 @@
-"""Read the service logs of a lab, and compute how long each phase of a failover took.
+"""Reads a lab's daemon logs, and computes how long each phase of a failover took.
 
-All nodes of a lab share the clock of one computer, so the times in their logs can be compared. In a real cluster, the
-logs of different nodes cannot be compared exactly. The phases only explain an interruption: how long a service was
-interrupted is measured by the prober.
+All nodes of a lab share the host's clock, so their timestamps are comparable, unlike in a real cluster. The phases only
+explain an outage. The prober measures its length.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One line of a node's service log."""
+    """One line of a node's daemon log."""
 
     at_s: float
     machine: str
@@ -23,7 +22,7 @@ class Entry:
 
 
 def read(folder: Path, since_s: float = 0.0) -> list[Entry]:
-    """Return the log lines of all nodes of a lab since the boot time `since_s`, in order of time."""
+    """Return the log entries of all nodes since the boot time `since_s`, in chronological order."""
     found: list[Entry] = []
     for path in (*folder.glob("node*/log/service.log"), *folder.glob("node*/root/var/log/quorate/service.log")):
         machine = path.relative_to(folder).parts[0]
@@ -50,7 +49,7 @@ class Phases:
     owner: int
 
     def sentence(self) -> str:
-        """Return the duration of each phase as one line of text."""
+        """Format the phase durations as one line."""
         return (
             f"detect {self.detect_ms:.0f} ms, decide {self.decide_ms:.0f} ms, stop {self.stop_ms:.0f} ms, "
             f"start {self.start_ms:.0f} ms"
@@ -89,7 +88,7 @@ def phases(entries: list[Entry], group: str, began_s: float) -> Phases | None:
 
 
 def restart_sentence(entries: list[Entry], began_s: float) -> str:
-    """Return as text how long a group's restart on the same node took: to detect the failure, and to start again."""
+    """Describe how long a group's local restart took: to detect the failure, and to start again."""
     seen = next((entry.at_s for entry in entries if entry.event == "group changing"), None)
     if seen is None:
         return "the group restarted on the same node, too quickly to measure the phases"

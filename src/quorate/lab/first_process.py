@@ -1,19 +1,16 @@
-"""Run the first process of a lab machine, which makes the namespaces of the machine.
+"""The init process of a lab machine, which creates the machine's namespaces.
 
-The namespaces are those for network, mounts, process ids, host name and inter-process communication. When the
-namespaces exist, the first process only reads the exit status of processes that have ended. If the first process is
-killed, the kernel kills all other processes of the machine, so this is like a loss of power. Commands on the machine
-enter its namespaces by themselves. With `--systemd`, the first process becomes a real systemd as soon as the networks
-are connected (`lab.systemd_machine`).
+These are the network, mount, PID, UTS and IPC namespaces. After that, the process only reaps zombies. If it is killed,
+the kernel kills all other processes of the machine, like a power loss. Commands on the machine enter its namespaces
+themselves. With `--systemd`, the process becomes a real systemd once the networks are connected
+(`lab.systemd_machine`).
 
-This program forks. The parent writes the child into the ledger before the child may act, and then ends. The child is
-the first process, with process id 1 in its namespace. The child gives the machine its own /proc and /run, and its own
-/etc/quorate, /var/lib/quorate and /var/log/quorate. The three folders with the name `quorate` need not exist on the
-real computer. Therefore /etc, /var/lib and /var/log get a writable layer that disappears with the machine, and the
-machine's folders are mounted there. The first two are on the machine's disk (`lab.machine_disk`). Then the child prints
-`ready`.
+This program forks. The parent records the child in the ledger before the child may act, and then exits. The child is
+PID 1 in its namespace. It gives the machine its own /proc, /run, /etc/quorate, /var/lib/quorate and /var/log/quorate.
+The three `quorate` directories need not exist on the host, so /etc, /var/lib and /var/log get a temporary overlay in
+which they are mounted. The first two are on the machine's disk (`lab.machine_disk`). Then the child prints `ready`.
 
-    python -m quorate.lab.first_process <machine> <folder of the machine> <ledger> [--systemd [option of systemd]]
+    python -m quorate.lab.first_process <machine> <machine directory> <ledger> [--systemd [systemd option]]
 """
 
 from __future__ import annotations
@@ -39,22 +36,22 @@ ALL: Final = kernel.CLONE_NEWNS | kernel.CLONE_NEWPID | CLONE_NEWUTS | CLONE_NEW
 READY: Final = "ready"
 
 NETWORKS_CONNECTED: Final = signal.SIGUSR1
-"""The signal after which a machine with systemd boots. A real machine has its network cards when it boots, too."""
+"""The signal that lets a machine with systemd boot. A real machine also has its network cards at boot."""
 
 LOG_FOLDER: Final = "log"
-"""The name of /var/log/quorate in the machine's folder. It is not on the disk, so it has the last lines before a power
-loss, and people can read it while the machine is off."""
+"""The name of /var/log/quorate in the machine's directory. It is not on the disk, so it keeps the last lines before
+a power loss, and is readable while the machine is off."""
 
 
 def main(machine: str, folder: Path, ledger: Ledger, options: Sequence[str]) -> None:
-    """Make the namespaces of a machine, fork its first process, and write this process into the ledger."""
+    """Create a machine's namespaces, fork its init process, and record that process in the ledger."""
     kernel.unshare(ALL | CLONE_NEWCGROUP if options else ALL)
     parent_done, release_child = os.pipe()
     child = os.fork()
     if child == 0:
         os.close(release_child)
         if os.read(parent_done, 1) == b"":
-            os._exit(1)  # the parent ended before it could write this process into the ledger
+            os._exit(1)  # the parent exited before it recorded this process in the ledger
         os.close(parent_done)
         _run_first_process(machine, folder, options)
     ledger.record_process(machine, Process.of(child))
@@ -102,7 +99,7 @@ def _close_outputs() -> None:
 
 
 def _mount_all(folder: Path) -> None:
-    _mount("--make-rprivate", "/")  # later mounts must not appear on the real computer
+    _mount("--make-rprivate", "/")  # later mounts must not propagate to the host
     _mount("--make-rshared", "/")  # systemd also does this first on every machine
     _mount("-t", "proc", "proc", "/proc")
     _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")

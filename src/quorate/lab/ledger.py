@@ -1,13 +1,11 @@
-"""Keep a list of the processes, control groups and shared disks of a lab, so that the lab can always be removed.
+"""Records a lab's processes, cgroups and shared disks, so that the lab can always be removed.
 
-Only these parts go on after the command that made them has ended. All other parts of a lab are in the
-namespaces of these processes: bridges, cables, addresses, packet filters and mounts. These parts disappear together
-with the processes, and the loop device of each machine disappears with its mount. Other programs of the computer do not
-see these parts, so their names cannot conflict.
+Only these outlive the command that created them. Everything else lives in the namespaces of these processes: bridges,
+veth pairs, addresses, packet filters and mounts. It disappears with the processes, and each machine's loop device
+disappears with its mount. Other programs on the host do not see it, so names cannot conflict.
 
-A process or control group is listed before it can do anything. The kernel later gives the same process id to other
-processes. Therefore the entry of a process also has its start time and the id of the present boot. `undo` ends and
-removes only processes and control groups that are listed and still exist.
+A process or cgroup is recorded before it can do anything. The kernel reuses PIDs, so a process entry also holds the
+start time and the boot id. `undo` kills and removes only what is recorded and still exists.
 """
 
 from __future__ import annotations
@@ -26,12 +24,12 @@ from quorate.adapters.process.proc import stat_fields
 from quorate.lab import cgroup
 
 END_LIMIT_S: Final = 10.0
-"""Seconds to wait for the end of a killed process. A process that has not ended by then is blocked in the kernel."""
+"""Seconds to wait for a killed process to exit. One that takes longer is blocked in the kernel."""
 
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """Identifies a process, also if another process gets the same process id later."""
+    """Identifies a process, even if its PID is reused later."""
 
     pid: int
     start_ticks: int
@@ -39,7 +37,7 @@ class Process:
 
     @staticmethod
     def of(pid: int) -> Process:
-        """Return the process that has this process id now. Raise ProcessLookupError if there is no such process."""
+        """Return the process that currently has this PID. Raise ProcessLookupError if there is none."""
         state = _stat(pid)
         if state is None:
             raise ProcessLookupError(pid)
@@ -47,18 +45,18 @@ class Process:
 
     @property
     def alive(self) -> bool:
-        """Return True if the process still runs. A zombie does not count as running."""
+        """Return True if the process is still running. A zombie is not."""
         state = _stat(self.pid)
         return (
             state is not None and state[0] not in "ZX" and state[1] == self.start_ticks and self.boot_id == _boot_id()
         )
 
     def kill(self) -> None:
-        """Kill the process and wait until it has ended."""
+        """Kill the process and wait until it has exited."""
         with contextlib.suppress(ProcessLookupError):
             handle = os.pidfd_open(self.pid)
             try:
-                if self.alive:  # checked only now, so that the handle certainly belongs to this process
+                if self.alive:  # checked after opening, so that the pidfd is certainly this process's
                     signal.pidfd_send_signal(handle, signal.SIGKILL)
                     select.select([handle], [], [], END_LIMIT_S)
             finally:
@@ -66,27 +64,27 @@ class Process:
 
 
 class Ledger:
-    """Reads and writes the list of the parts of a lab. Entries are only added to its file."""
+    """The append-only list of a lab's processes, cgroups and disks."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
 
     def record_cgroup(self, path: Path) -> None:
-        """Add a control group to the list. Call this function before the group is made."""
+        """Record a cgroup. Call this before it is created."""
         self._append({"cgroup": str(path)})
 
     def record_process(self, machine: str, process: Process) -> None:
-        """Add the first process of a machine to the list. Call this function before the process does anything."""
+        """Record a machine's init process. Call this before the process does anything."""
         self._append(
             {"machine": machine, "pid": process.pid, "start_ticks": process.start_ticks, "boot_id": process.boot_id}
         )
 
     def record_disk(self, image: Path) -> None:
-        """Add the file of a disk to the list. Call this function before any loop device uses the file."""
+        """Record a disk image. Call this before any loop device uses it."""
         self._append({"disk": str(image)})
 
     def first_process(self, machine: str) -> Process | None:
-        """Return the first process of a machine if this process runs, otherwise None."""
+        """Return a machine's init process if it is running, otherwise None."""
         for entry in reversed(self._entries()):
             if entry.get("machine") == machine:
                 process = _process(entry)
@@ -94,9 +92,9 @@ class Ledger:
         return None
 
     def undo(self) -> list[str]:
-        """End every listed process, and remove every listed control group and all devices of every listed disk.
+        """Kill every recorded process, and remove every recorded cgroup and each disk's loop devices.
 
-        Return a sentence for each process or control group that is left.
+        Return a message for each process or cgroup that remains.
         """
         left: list[str] = []
         entries = self._entries()
@@ -118,7 +116,7 @@ class Ledger:
 
     def _append(self, entry: dict[str, object]) -> None:
         with self._path.open("ab") as file:
-            file.write(json.dumps(entry).encode() + b"\n")  # one write, so that the lines of two writers do not mix
+            file.write(json.dumps(entry).encode() + b"\n")  # one write, so that concurrent writers do not interleave
 
     def _entries(self) -> list[dict[str, object]]:
         try:
@@ -129,7 +127,7 @@ class Ledger:
 
 
 def _detach(image: str) -> None:
-    """Remove all loop devices of a disk. The kernel waits until a device is not mounted any more."""
+    """Detach all loop devices of a disk. The kernel defers this until a device is unmounted."""
     words = ("losetup", "--noheadings", "--output", "NAME", "--associated", image)
     for device in subprocess.run(words, capture_output=True, text=True, check=False).stdout.split():
         subprocess.run(("losetup", "--detach", device), capture_output=True, check=False)

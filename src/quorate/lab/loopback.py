@@ -1,9 +1,9 @@
-"""Run a lab for users without root: each node has only a folder and a loopback address of this computer.
+"""The unprivileged lab backend: each node has only a directory and a loopback address on the host.
 
-A node has its own `QUORATE_ROOT` and an address 127.77.0.N, or an address of the block that QUORATE_LAB_BLOCK names.
-Every process of a node has the node's folder in its environment, so that this module finds the process in /proc. A lab
-without namespaces has no networks that could be cut, and no addresses for resources. `freeze` stops the processes of a
-node, but the kernel still accepts connections for them.
+A node has its own `QUORATE_ROOT` and an address 127.77.0.N, or one from the block in QUORATE_LAB_BLOCK. Each of its
+processes has the node's directory in its environment, which lets this module find it in /proc. Without namespaces,
+there are no network partitions and no addresses for resources. `freeze` stops a node's processes, but the kernel still
+accepts connections for them.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ WEAK_ISOLATION: Final = (
     "Weak isolation: this machine forbids PID namespaces, so a program could outlive its node. Only a lab allows this."
 )
 OFF_LIMIT_S: Final = 10.0
-"""Most seconds for killing all processes of a node. A process that is blocked in the kernel does not end."""
+"""Timeout for killing all processes of a node. A process that is blocked in the kernel does not exit."""
 _ON: Final = "on"
 
 
 def notices() -> list[str]:
-    """Return what a new lab on loopback cannot do, and why."""
+    """Return the limitations of a new loopback lab, with their reasons."""
     limits = (
         f"This lab has no network namespaces, because {why_no_namespaces() or 'you have used --loopback'}. All nodes "
         "use loopback addresses of this machine. IP address resources do not work, and connections cannot be cut."
@@ -42,13 +42,13 @@ def notices() -> list[str]:
 
 
 class Loopback(SharedKernel):
-    """Runs the nodes of the lab in a folder without namespaces."""
+    """Runs a lab's nodes in directories, without namespaces."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
-        """Make the node's folder, and a file that marks it as switched on. The node never starts by itself."""
+        """Create the node's directory and its power-on marker file. The node never starts by itself."""
         del bare
         (self._folder / machine.name / "root").mkdir(parents=True, exist_ok=True)
         if not can_isolate_programs():
@@ -56,9 +56,9 @@ class Loopback(SharedKernel):
         self._mark(machine).touch()
 
     def power_off(self, machine: Machine) -> None:
-        """Kill the node's processes until none is left. A process may start another one just before its end.
+        """Kill the node's processes repeatedly until none is left, because one may fork just before it dies.
 
-        Raise LabError if some processes do not end within OFF_LIMIT_S seconds.
+        Raise LabError if some do not exit within `OFF_LIMIT_S`.
         """
         self._mark(machine).unlink(missing_ok=True)
         deadline_s = time.monotonic() + OFF_LIMIT_S
@@ -66,11 +66,11 @@ class Loopback(SharedKernel):
             if time.monotonic() >= deadline_s:
                 raise LabError("machine_not_killed", machine=machine.name, processes=", ".join(map(str, found)))
             kill(found)
-        # Delete the folder /run of the node, because a reboot would also delete it.
+        # Delete the node's /run, as a reboot would.
         shutil.rmtree(self._folder / machine.name / "root/run", ignore_errors=True)
 
     def is_on(self, machine: Machine) -> bool:
-        """Return True if the node is switched on."""
+        """Return True if the node is powered on."""
         return self._mark(machine).exists()
 
     def is_frozen(self, machine: Machine) -> bool:
@@ -79,19 +79,16 @@ class Loopback(SharedKernel):
         return bool(found) and all(map(is_stopped, found))
 
     def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return the command unchanged, because all nodes share this computer."""
+        """Return the command unchanged, because all nodes share the host."""
         self.execution_target(machine)
         return list(words)
 
     def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that starts `words` on the machine, and does not wait for its end."""
+        """Return a command that starts `words` on the machine in the background."""
         return self.command(machine, ("setsid", "--fork", *words))
 
     def execution_target(self, machine: Machine) -> ExecutionTarget:
-        """Return an empty target, because there are no namespaces to join.
-
-        Raise LabError if the node is switched off.
-        """
+        """Return an empty target, because there are no namespaces to join. Raise LabError if the node is off."""
         if not self.is_on(machine):
             raise LabError("machine_off", machine=machine.name)
         return ExecutionTarget()
@@ -101,13 +98,13 @@ class Loopback(SharedKernel):
         return self.command(machine, words)
 
     def environment(self, machine: Machine) -> dict[str, str]:
-        """Return environment variables with the node's root folder, and a mark that identifies the node's processes."""
+        """Return the environment with the node's root directory, and a marker that identifies its processes."""
         folder = self._folder / machine.name
         return {**base_environment(), "QUORATE_ROOT": str(folder / "root"), MACHINE_ENVIRONMENT: str(folder)}
 
     @override
     def processes(self, machine: Machine) -> list[int]:
-        """Return the ids of all processes that have the node's mark in their environment, or may have it."""
+        """Return the PIDs of all processes that have, or may have, the node's marker in their environment."""
         mark = f"{MACHINE_ENVIRONMENT}={self._folder / machine.name}".encode()
         found, unreadable = list[int](), set[int]()
         for entry in os.listdir("/proc"):  # noqa: PTH208 - a Path per process is slow
@@ -117,29 +114,29 @@ class Loopback(SharedKernel):
             except OSError as problem:
                 if isinstance(problem, PermissionError):
                     unreadable.add(int(entry))
-        # In a container, even root cannot read the environment of another user, such as that of the console.
+        # In a container, even root cannot read the environment of another user's process, such as the console.
         while children := unreadable.intersection(children_of(set(found))):
             found += children
         return found
 
     def freeze(self, machine: Machine) -> None:
-        """Stop all processes of the node."""
+        """Send SIGSTOP to all processes of the node."""
         stop(self.processes(machine))
 
     def unfreeze(self, machine: Machine) -> None:
-        """Continue all processes of the node."""
+        """Send SIGCONT to all processes of the node."""
         send(self.processes(machine), signal.SIGCONT)
 
     def cut(self, cuts: Iterable[Cut]) -> None:
-        """Raise LabError, because there are no networks to cut."""
+        """Raise LabError, because there are no networks to partition."""
         del cuts
         raise LabError("lab_without_namespaces", missing="connections to cut")
 
     def heal(self) -> None:
-        """Do nothing, because a lab without namespaces has no cut connections."""
+        """Do nothing, because a lab without namespaces has no partitions."""
 
     def cuts(self) -> list[Cut]:
-        """Return an empty list, because a lab without namespaces has no cut connections."""
+        """Return an empty list, because a lab without namespaces has no partitions."""
         return []
 
     def _mark(self, machine: Machine) -> Path:

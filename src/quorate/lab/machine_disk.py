@@ -1,7 +1,7 @@
-"""Give each machine of a lab a disk that loses what was not synced when the machine loses power (decision 0229).
+"""Gives each lab machine a disk that loses unsynced data on power loss (decision 0229).
 
-The disk is ext4 in a file, on a loop device. Only the mount namespace of the machine has the mount, so no other lab
-gets a copy of it. The kernel removes the mount and the device when the last process of the machine has ended.
+The disk is an ext4 image on a loop device. It is mounted only in the machine's mount namespace, so no other lab
+inherits the mount. The kernel removes the mount and the device when the machine's last process exits.
 """
 
 from __future__ import annotations
@@ -18,27 +18,27 @@ from quorate.adapters import file_systems
 
 FILE: Final = "disk.img"
 SIZE_BYTES: Final = 8 << 30
-"""The size of a disk. Its file grows only with the data that the machine writes."""
+"""The size of a disk. The image is sparse."""
 POINT: Final = Path("/run/lab/disk")
 OPTIONS: Final = (
     "loop",
-    "barrier=0",  # data are safe when they have reached the file; `fsync` need not wait for this computer's disk
-    "commit=3600",  # new names reach the disk with the next `fsync`, and not after 5 s
-    "noauto_da_alloc",  # a rename does not write the file's data, as on XFS
-    "noinit_itable",  # a new file contains only zeros already
+    "barrier=0",  # data is safe once it reaches the image; `fsync` need not wait for the host's disk
+    "commit=3600",  # new directory entries reach the disk at the next `fsync`, not after 5 s
+    "noauto_da_alloc",  # a rename does not flush the file's data, as on XFS
+    "noinit_itable",  # a new image is already all zeros
 )
 RELEASE_LIMIT_S: Final = 10.0
 
 
 def mount(folder: Path) -> None:
-    """Mount the disk of the machine with this folder on `POINT`. Make the disk if there is none. Raises OSError.
+    """Mount the disk of the machine in this directory on `POINT`, creating it if necessary. Raises OSError.
 
-    Call this function in the mount namespace of the machine, where /run is already empty.
+    Call this in the machine's mount namespace, where /run is already empty.
     """
     file = folder / FILE
     if not file.exists():
         _make(file)
-    # `mount` would use the former device again, with a file system that is shut down.
+    # `mount` would reuse the previous device, whose file system is shut down.
     deadline_s = time.monotonic() + RELEASE_LIMIT_S
     while devices := _devices(file):
         if time.monotonic() >= deadline_s:
@@ -49,19 +49,19 @@ def mount(folder: Path) -> None:
 
 
 def sync() -> None:
-    """Write everything to the disk that `mount` has mounted. Raises OSError."""
+    """Flush the disk that `mount` mounted. Raises OSError."""
     run("sync", "--file-system", str(POINT))
 
 
 @contextlib.contextmanager
 def losing_power(folder: Path, first_process: int) -> Iterator[None]:
-    """Drop all data that the machine has not synced, after this context has killed its processes. Raises OSError.
+    """Drop the machine's unsynced data after the `with` block has killed its processes. Raises OSError.
 
-    The end of the machine would unmount its file systems, and that writes everything. So they stay open until the disk
-    is shut down. No process sees the shutdown, so none can take a dropped write for a success.
+    When the machine dies, its file systems would be unmounted, which flushes them. So they are held open until the disk
+    is shut down. No process sees the shutdown, so none can mistake a dropped write for a success.
     """
     with contextlib.ExitStack() as held:
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just ended by itself
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself
             held.callback(os.close, os.open(f"/proc/{first_process}/root", os.O_PATH | os.O_CLOEXEC))
         disks = []
         for device in _devices(folder / FILE):
@@ -76,7 +76,7 @@ def losing_power(folder: Path, first_process: int) -> Iterator[None]:
 
 @contextlib.contextmanager
 def opened(device: str) -> Iterator[int]:
-    """Open the top folder of the ext4 on a device, wherever a machine has mounted it. Raises OSError."""
+    """Open the root directory of the ext4 on a device, wherever a machine has mounted it. Raises OSError."""
     with contextlib.ExitStack() as held:
         held.callback(os.close, mounted := file_systems.mount_without_point(device, "ext4"))
         held.callback(os.close, top := os.open(".", os.O_RDONLY | os.O_CLOEXEC, dir_fd=mounted))
@@ -84,14 +84,14 @@ def opened(device: str) -> Iterator[int]:
 
 
 def run(*words: str) -> None:
-    """Run a program. Raises OSError with what the program has printed."""
+    """Run a program. Raises OSError with its error output."""
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     if done.returncode:
         raise OSError(f"{' '.join(words)}: {' '.join(done.stderr.split())}")
 
 
 def _make(file: Path) -> None:
-    """Make an empty disk. An interrupted attempt leaves no file with the name of the disk."""
+    """Create an empty disk atomically: an interrupted attempt leaves no file under the disk's name."""
     unfinished = file.with_suffix(".new")
     with unfinished.open("wb") as disk:
         disk.truncate(SIZE_BYTES)

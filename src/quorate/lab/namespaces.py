@@ -1,8 +1,8 @@
-"""Run a lab for root: every machine has its own namespaces and its own control group.
+"""The lab backend for root: every machine has its own namespaces and cgroup.
 
-A machine consists of a control group and a first process in this group (`lab.first_process`). To run a command on a
-machine, a shell first joins the control group and then enters the namespaces. Therefore every process of the lab is in
-a control group that the ledger lists, even if the lab is interrupted at any moment.
+A machine is a cgroup with an init process in it (`lab.first_process`). To run a command on a machine, a shell first
+joins the cgroup and then enters the namespaces. So every lab process is in a cgroup that the ledger lists, whenever the
+lab is interrupted.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 _JOIN: Final = read_script(__file__, "join-cgroup")
 _EVERYTHING: Final = ("--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup")
 _COMMANDS: Final = "commands"
-"""The control group for commands on a machine with systemd, whose own control group may contain no processes."""
+"""The cgroup for commands on a systemd machine, whose own cgroup must contain no processes."""
 BOOT_LIMIT_S: Final = 120.0
-"""Seconds in which systemd must boot. An idle computer needs about 3 s."""
+"""Timeout for systemd's boot, in seconds. An idle host needs about 3 s."""
 
 
 class Namespaces(SharedKernel):
-    """Runs the machines of the lab in a folder with namespaces."""
+    """Runs a lab's machines in namespaces."""
 
     def __init__(self, plan: Plan, folder: Path) -> None:
         root = cgroup.find_root()
@@ -52,7 +52,7 @@ class Namespaces(SharedKernel):
         self.cut, self.heal, self.cuts = switch.cut, switch.heal, switch.cuts
 
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
-        """Make a machine of the lab, and connect its networks. With `bare`, systemd does not start the node."""
+        """Create a machine and connect its networks. With `bare`, systemd does not start the node."""
         systemd = self._has_systemd(machine)
         self._make_groups(self._group_of(machine), self._commands_of(machine))
         folder = self._folder / machine.name
@@ -69,14 +69,14 @@ class Namespaces(SharedKernel):
             stderr=subprocess.PIPE,
             start_new_session=True,
         )
-        output, errors = starting.communicate()  # both outputs close when the machine is ready or has failed
+        output, errors = starting.communicate()  # both pipes close when the machine is ready or has failed
         if output.decode().strip() != first_process.READY:
             why = " ".join(errors.decode().split()) or "its first process ended"
             raise LabError("machine_not_started", machine=machine.name, problem=why)
         if machine.name == SWITCH:
             self._switch.build(self._networks)
         else:
-            # If the machine has ended by itself, the kernel may not have deleted its former network yet.
+            # If the machine exited by itself, the kernel may not have deleted its previous network yet.
             self._switch.remove(machine)
             self._switch.connect(machine, self._first(machine).pid, self._network_of(machine))
         if systemd:
@@ -85,11 +85,10 @@ class Namespaces(SharedKernel):
                 raise LabError("machine_not_started", machine=machine.name, problem=problem)
 
     def power_off(self, machine: Machine) -> None:
-        """Disconnect the machine's networks, kill all its processes at once, and drop what they have not synced.
+        """Disconnect the machine's networks, kill all its processes simultaneously, and drop unsynced data.
 
-        The first process can end only after the parents of all other processes in its namespace have read their exit
-        status. A process that entered from outside has a parent outside, which may be frozen. Therefore the whole
-        control group is killed, and then continued.
+        The init process can exit only after all other processes in its namespace have been reaped. A process that
+        entered from outside has a parent outside, which may be frozen. So the whole cgroup is killed, and then thawed.
         """
         first_process = self._first(machine)
         self._switch.unplug(machine)
@@ -100,20 +99,20 @@ class Namespaces(SharedKernel):
         self._switch.remove(machine)
 
     def is_on(self, machine: Machine) -> bool:
-        """Return True if the machine's first process runs."""
+        """Return True if the machine's init process is running."""
         return self._ledger.first_process(machine.name) is not None
 
     def is_frozen(self, machine: Machine) -> bool:
-        """Return True if the machine's control group is frozen."""
+        """Return True if the machine's cgroup is frozen."""
         return cgroup.is_frozen(self._group_of(machine))
 
     def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that joins the machine's control group, enters all its namespaces and runs `words`."""
+        """Return a command that joins the machine's cgroup, enters all its namespaces and runs `words`."""
         target = str(self.execution_target(machine).first_process)
         return in_group(self._commands_of(machine), ("nsenter", "--target", target, *_EVERYTHING, "--", *words))
 
     def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that starts `words` on the machine, in a new control group that is delegated to it."""
+        """Return a command that starts `words` on the machine, in a new delegated cgroup."""
         if self._has_systemd(machine):
             return self.command(machine, ("setsid", "--fork", *words))
         group = Path(tempfile.mkdtemp(prefix="service-", dir=self._group_of(machine)))
@@ -121,45 +120,41 @@ class Namespaces(SharedKernel):
         return self.command(machine, ("setsid", "--fork", *in_group(group, words)))
 
     def execution_target(self, machine: Machine) -> ExecutionTarget:
-        """Return the machine's control group and first process. Raise LabError if the machine is frozen."""
+        """Return the machine's cgroup and init process. Raise LabError if the machine is frozen."""
         if self.is_frozen(machine):
             raise LabError("machine_frozen", machine=machine.name)
         return ExecutionTarget(control_group=str(self._commands_of(machine)), first_process=self._first(machine).pid)
 
     def network_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that joins the machine's control group, enters only its network and runs `words`."""
+        """Return a command that joins the machine's cgroup, enters only its network namespace and runs `words`."""
         return in_group(
             self._commands_of(machine), ("nsenter", "--target", str(self._first(machine).pid), "--net", "--", *words)
         )
 
     def environment(self, machine: Machine) -> dict[str, str]:
-        """Return environment variables that contain no paths outside of the machine."""
+        """Return an environment that contains no paths outside the machine."""
         inherited = {name: value for name, value in base_environment().items() if name != "QUORATE_ROOT"}
         if self._has_systemd(machine):  # the machine has its own programs and its own root user
             inherited = {"PATH": systemd_machine.PATH, "HOME": "/root", "TERM": os.environ.get("TERM", "dumb")}
-        # The profiles with which the administrator connects to the cluster are in the lab's folder, and are deleted
-        # with the lab.
+        # The administrator's client contexts are kept in the lab's directory, and are deleted with the lab.
         home = str(self._folder / "administrator")
         return {**inherited, MACHINE_ENVIRONMENT: machine.name, "XDG_CONFIG_HOME": home}
 
     @override
     def processes(self, machine: Machine) -> list[int]:
-        """Return the ids of all processes in the machine's control group."""
+        """Return the PIDs of all processes in the machine's cgroup."""
         return cgroup.processes(self._group_of(machine))
 
     def freeze(self, machine: Machine) -> None:
-        """Disconnect the networks, then freeze the machine.
-
-        If the networks stayed connected, the kernel would still answer for the frozen machine.
-        """
+        """Disconnect the networks, then freeze the machine. Otherwise the kernel would still respond for it."""
         self._first(machine)
         self._switch.unplug(machine)
         cgroup.freeze(self._group_of(machine), frozen=True)
 
     def unfreeze(self, machine: Machine) -> None:
-        """Connect the networks, then let all processes of the machine continue, also those that a signal stopped.
+        """Reconnect the networks, then resume all processes, including those stopped by a signal.
 
-        The networks come first, because this order is a harder test for the cluster than the reverse order.
+        The networks come first, because that order is the harder test for the cluster.
         """
         self._first(machine)
         self._switch.plug(machine)
@@ -176,7 +171,7 @@ class Namespaces(SharedKernel):
         return self._group / machine.name
 
     def _commands_of(self, machine: Machine) -> Path:
-        """Return the control group in which commands on this machine run."""
+        """Return the cgroup in which commands on this machine run."""
         return self._group_of(machine) / _COMMANDS if self._has_systemd(machine) else self._group_of(machine)
 
     def _has_systemd(self, machine: Machine) -> bool:
@@ -189,15 +184,14 @@ class Namespaces(SharedKernel):
         return process
 
     def _network_of(self, machine: Machine) -> Callable[[Sequence[str]], list[str]]:
-        """Return a function that changes a command, so that it runs on this computer with the network of the machine.
+        """Return a function that wraps a command to run on the host, in the machine's network namespace.
 
-        The changed command uses the same process ids as this computer.
+        The wrapped command stays in the host's PID namespace.
         """
 
         def inside(words: Sequence[str]) -> list[str]:
             target = str(self._first(machine).pid)
-            # The machine may be frozen, and a command in its control group would freeze, too. So the command joins the
-            # control group of the switch.
+            # Join the switch's cgroup: the machine may be frozen, and a command in its cgroup would freeze too.
             return in_group(
                 self._group_of(self._switch_machine), ("nsenter", "--target", target, "--net", "--", *words)
             )
@@ -206,5 +200,5 @@ class Namespaces(SharedKernel):
 
 
 def in_group(group: Path, words: Sequence[str]) -> list[str]:
-    """Return a command that joins a control group and then runs `words`."""
+    """Return a command that joins a cgroup and then runs `words`."""
     return list(shell_command(_JOIN, str(group), *words))

@@ -1,15 +1,13 @@
-"""Compute from a prober's record when clients got no answer, and whether two nodes answered at the same time.
+"""Computes from a prober's record when clients got no response, and whether two nodes were active at once.
 
-An outage is the time between two successful probes. An outage begins when the last successful probe before it was
-*sent*. An outage ends when the first successful probe after it was *answered*. So an outage is never reported shorter
-than it was. A healthy service has gaps of one tick plus one answer, which are below the threshold for an outage.
-`unprobed_ms` is the longest time within an outage in which the prober sent nothing. If `unprobed_ms` is large, the
-machine was busy, and the service was perhaps not interrupted.
+An outage is the time between two successful probes. It starts when the last successful probe before it was *sent*, and
+ends when the first one after it was *answered*. So an outage is never underestimated. A healthy service has gaps of one
+tick plus one response time, which are below the threshold. `unprobed_ms` is the longest time within an outage in which
+the prober sent nothing. If it is large, the host was busy, and the service may not have been interrupted.
 
-The module also finds out if two nodes were active at the same time. Answers of one node that follow one another within
-`ACTIVE_GAP_MS` form a period. The node was certainly active from the first answer to the last request of this period.
-If another node answered a request within this time, both nodes were active. To move a group away and back takes longer
-than `ACTIVE_GAP_MS`.
+To detect split brain, a node's responses that are at most `ACTIVE_GAP_MS` apart form a period. The node was certainly
+active from the period's first response to its last request. If another node served a request within that time, both
+were active. Moving a group away and back takes longer than `ACTIVE_GAP_MS`.
 """
 
 from __future__ import annotations
@@ -22,14 +20,10 @@ from pathlib import Path
 from typing import Final
 
 THRESHOLD_MS: Final = 50.0
-"""Gaps of up to 50 ms do not count as outages, because the prober shares two cores with the whole cluster and may be
-late."""
+"""Gaps up to this length are not outages, because the prober shares two cores with the cluster and may be late."""
 
 ACTIVE_GAP_MS: Final = 60.0
-"""The longest gap between two answers of a node that was active all the time.
-
-Two moves in a row take longer than this gap.
-"""
+"""The longest gap between two responses of a node that stayed active. Two moves in a row take longer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,21 +37,20 @@ class Probe:
 
     @property
     def ok(self) -> bool:
-        """Return True if the client got a correct answer."""
+        """Return True if the client got a correct response."""
         return self.result == "ok"
 
     @property
     def answered_ms(self) -> float:
-        """Return the boot time, in milliseconds, at which the result of this probe was known."""
+        """Return the boot time, in milliseconds, at which this probe's result was known."""
         return self.sent_ms + self.latency_ms
 
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """A time in which clients got no answer from the service.
+    """A period in which clients got no response from the service.
 
-    `end_ms` is None if the record ends before the outage. If `end_ms` is None, `length_ms` is the known part of the
-    outage.
+    `end_ms` is None if the outage outlasts the record. `length_ms` is then only the known part.
     """
 
     begin_ms: float
@@ -71,13 +64,13 @@ class Outage:
 
     @property
     def is_certain(self) -> bool:
-        """True if a request failed or was answered late. Otherwise, only the prober did not run for a while."""
+        """True if a request failed or was slow. Otherwise the gap only means that the prober stalled."""
         return self.failed > 0 or self.length_ms - self.unprobed_ms > THRESHOLD_MS
 
 
 @dataclass(frozen=True, slots=True)
 class BothActive:
-    """A proof that two nodes were active at once: one node answered while the other one was certainly active."""
+    """Evidence of split brain: one node responded while another was certainly active."""
 
     at_ms: float
     node: str
@@ -85,7 +78,7 @@ class BothActive:
 
 
 def read(path: Path) -> list[Probe]:
-    """Return all probes in a record, in the order in which they were sent. An incomplete last line is left out."""
+    """Return all probes in a record, in the order sent. An incomplete last line is ignored."""
     whole, _, _ = path.read_text().rpartition("\n")
     return sorted((Probe(**json.loads(line)) for line in whole.splitlines()), key=lambda probe: probe.sent_ms)
 
@@ -99,8 +92,8 @@ def outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list
     served = [probe for probe in ordered if probe.ok]
     if not served:
         return []
-    # For each successful probe, find the later successful probe that was answered first. A slow answer must not hide a
-    # later quick answer.
+    # For each successful probe, find the later successful one that completed first. A slow response must not hide a
+    # later quick one.
     recoveries: list[Probe | None] = [None]
     for probe in reversed(served[1:]):
         best = recoveries[-1]
@@ -109,12 +102,12 @@ def outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list
     found: list[tuple[Probe, Probe | None]] = []
     for last, recovery in zip(served, recoveries, strict=True):
         if recovery is None and last is ordered[-1]:
-            continue  # only the record ends here; the service goes on
+            continue  # only the record ends here; the service is still up
         if _end_ms(ordered, recovery) - last.sent_ms <= threshold_ms:
             continue
         previous = found[-1][1] if found else None
         if found and (previous is None or previous.answered_ms > last.sent_ms):
-            # This outage overlaps the previous one, so both are one outage.
+            # This outage overlaps the previous one, so merge them.
             found[-1] = (found[-1][0], recovery)
         else:
             found.append((last, recovery))
@@ -143,18 +136,18 @@ def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None) -> Ou
 def longest_ms(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> float:
     """Return the length of the longest outage in milliseconds, or 0 if there was none.
 
-    The threshold must be longer than the time between two probes. Otherwise, all gaps together are one outage.
+    The threshold must exceed the probe interval, or all gaps merge into one outage.
     """
     return max((outage.length_ms for outage in outages(probes, threshold_ms)), default=0.0)
 
 
 def between(probes: Iterable[Probe], begin_ms: float, end_ms: float) -> list[Probe]:
-    """Return the probes that were sent between these times, both included."""
+    """Return the probes that were sent between these times, inclusive."""
     return [probe for probe in probes if begin_ms <= probe.sent_ms <= end_ms]
 
 
 def both_active(probes: Iterable[Probe]) -> list[BothActive]:
-    """Return every answer which proves that two nodes were active at the same time."""
+    """Return every response that proves that two nodes were active at the same time."""
     by_node: dict[str, list[Probe]] = {}
     for probe in sorted(probes, key=lambda probe: probe.sent_ms):
         if probe.ok and probe.node:
@@ -172,7 +165,7 @@ def both_active(probes: Iterable[Probe]) -> list[BothActive]:
 
 
 def _active_periods(answers: Sequence[Probe]) -> list[tuple[float, float]]:
-    """Return the times during which the node that gave these answers was certainly active."""
+    """Return the periods in which the node that sent these responses was certainly active."""
     periods: list[tuple[float, float]] = []
     begin_ms = answers[0].answered_ms
     for earlier, later in pairwise(answers):

@@ -1,8 +1,8 @@
-"""Define the machines, networks, names, addresses and folders of a lab.
+"""Defines the machines, networks, names, addresses and directories of a lab.
 
-The whole plan follows from the name of the lab, the number of its nodes and one random word. Each network is a bridge
-in the lab's own *switch*, a network namespace without addresses. A machine has one port for each network. The machine's
-side of the port is called `net-<network>`, the switch's side `<machine>-<network>`.
+The whole plan is derived from the lab's name, its number of nodes and a random suffix. Each network is a bridge in the
+lab's *switch*, a network namespace without addresses. A machine has one port per network. The machine's end is called
+`net-<network>`, and the switch's end `<machine>-<network>`.
 """
 
 from __future__ import annotations
@@ -23,13 +23,10 @@ if TYPE_CHECKING:
 FOLDER_ENVIRONMENT: Final = "QUORATE_LAB"
 LOOPBACK_BLOCK: Final = "127.77.0"
 BLOCK_ENVIRONMENT: Final = "QUORATE_LAB_BLOCK"
-"""The environment variable for another block of loopback addresses, so that two labs without namespaces can run at
-once."""
+"""The environment variable that selects another loopback address block, so that two loopback labs can run
+concurrently."""
 MACHINE_ENVIRONMENT: Final = "QUORATE_LAB_MACHINE"
-"""An environment variable that a lab sets for all its processes.
-
-A lab without namespaces finds its processes with it.
-"""
+"""An environment variable that a lab sets for all its processes. A loopback lab uses it to find them."""
 
 MAX_NODES: Final = 64
 PROFILES: Final = ("default", "fast", "wide")
@@ -38,20 +35,20 @@ LEDGER_FILE: Final = "ledger"
 IMAGE_FOLDER: Final = "image"
 SHARED_FOLDER: Final = "shared"
 SHARED_POINT: Final = "/run/lab/shared"
-"""The path at which every machine of a lab sees the shared folder of the lab."""
+"""The mount point of the lab's shared directory on every machine."""
 SWITCH: Final = "switch"
 CLIENT: Final = "client"
 HIDDEN: Final = ("/etc", "/run", "/var/lib", "/var/log", "/proc", "/sys", "/dev")
-"""Every machine of a lab has its own version of these folders, so the folder of the lab cannot lie in them."""
+"""Every machine has its own version of these directories, so the lab's directory cannot be inside them."""
 
 _NAME = re.compile(r"[a-z][a-z0-9-]{0,19}")
 
 
 class LabError(Exception):
-    """Raised if a lab command cannot be carried out.
+    """Raised if a lab command fails.
 
-    `code` names a message of the catalogue, and `values` fill the gaps in it. The catalogue is loaded only when the
-    message is shown, because the first process of every machine imports this module.
+    `code` names a message in the catalog, and `values` fill its placeholders. The catalog is loaded only when the
+    message is shown, because every machine's init process imports this module.
     """
 
     def __init__(self, code: str, **values: object) -> None:
@@ -60,12 +57,12 @@ class LabError(Exception):
 
     @override
     def __str__(self) -> str:
-        """Return the text of the message, and the remedy after an arrow."""
+        """Return the message, and the remedy after an arrow."""
         return " → ".join(filter(None, (self.problem.what, self.problem.remedy)))
 
     @property
     def problem(self) -> Problem:
-        """Return the problem that people see."""
+        """Return the error as a `Problem` for the user."""
         from quorate.model.messages.catalogue import in_words
         from quorate.model.problems import Problem, Severity
 
@@ -75,14 +72,14 @@ class LabError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Network:
-    """A network of a lab. The machine with the number n has the address `prefix`.n/24 on it."""
+    """A network of a lab. Machine number n has the address `prefix`.n/24 on it."""
 
     name: str
     prefix: str
 
     @property
     def interface(self) -> str:
-        """Return the name that the interface to this network has on every machine."""
+        """Return the name of this network's interface, which is the same on every machine."""
         return f"net-{self.name}"
 
     @property
@@ -95,9 +92,9 @@ class Network:
         return f"{self.prefix}.{host}"
 
     def hardware_address(self, host: int) -> str:
-        """Return the hardware address of a machine on this network.
+        """Return a machine's MAC address on this network.
 
-        The hardware address stays the same after a reboot, because neighbours remember it for many seconds.
+        It stays the same after a reboot, because neighbors cache it for many seconds.
         """
         return f"02:77:00:00:{int(self.prefix.rpartition('.')[2]):02x}:{host:02x}"
 
@@ -108,26 +105,23 @@ NETWORKS: Final = (*CLUSTER_NETWORKS, CLIENT_NETWORK)
 STORAGE_NETWORKS: Final = (Network("san1", "10.77.5"), Network("san2", "10.77.6"))
 """Only virtual machines have these networks."""
 CONTROL_NETWORK: Final = Network("control", "10.77.0")
-"""Commands reach virtual machines over this network, so it is never cut."""
+"""Commands reach virtual machines over this network, so it is never partitioned."""
 
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """A machine of a lab: a node, the client, or the switch.
-
-    `host` is the last part of its addresses on all networks.
-    """
+    """A machine of a lab: a node, the client, or the switch. `host` is the last octet of all its addresses."""
 
     name: str
     host: int
     networks: tuple[Network, ...]
     number: int = 0
-    """The number of the node. 0 if the machine is not a node."""
+    """The node number, or 0 if the machine is not a node."""
     block: str = LOOPBACK_BLOCK
-    """The first part of the loopback addresses that a lab without namespaces uses."""
+    """The address prefix that a loopback lab uses."""
 
     def port(self, network: Network) -> str:
-        """Return the name of the interface with which the switch connects this machine to a network."""
+        """Return the name of the switch port that connects this machine to a network."""
         return f"{self.name}-{network.name}"
 
     @property
@@ -141,15 +135,16 @@ QUORUMS: Final = ("directory", "share")
 
 @dataclass(frozen=True, slots=True)
 class Hardware:
-    """The settings of the virtual machines of a lab."""
+    """The settings of a lab's virtual machines."""
 
     disks_mib: Sequence[int] = ()
     """The sizes of the data disks of each node."""
     slow: int = 0
-    """How many real seconds one second of a busy machine takes. 0 lets the lab choose, and use KVM if that works."""
+    """The slowdown factor: real seconds per second of a busy machine. 0 lets the lab choose, and use KVM if it
+    works."""
     is_emulated: bool = False
     made_s: float = 0.0
-    """The date at which the clocks of the machines began to run slowly, in seconds since 1970."""
+    """The Unix time at which the machines' clocks started to run slowly."""
 
     @property
     def disks(self) -> tuple[str, ...]:
@@ -159,10 +154,7 @@ class Hardware:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The plan of one lab.
-
-    `word` is random, so that the control groups of two labs never have the same name.
-    """
+    """The plan of one lab. `word` is a random suffix that keeps the cgroup names of labs distinct."""
 
     name: str
     nodes: int
@@ -170,16 +162,14 @@ class Plan:
     word: str
     namespaces: bool
     quorum: str = ""
-    """What the cluster uses the lab's shared folder for.
+    """What the cluster uses the lab's shared directory for.
 
-    `directory`: the shared folder is the quorum storage of the cluster. `share`: the shared folder keeps the record of
-    a light witness. Empty: the cluster does not use the shared folder.
-    """
+    `directory`: as the quorum storage. `share`: for the record of a light witness. Empty: not at all."""
     block: str = LOOPBACK_BLOCK
     systemd: bool = False
-    """True if the first process of every node is a real systemd."""
+    """True if every node's init process is a real systemd."""
     console: bool = True
-    """True if every node has its web console, whose start takes as much of the processor as the start of the node."""
+    """True if every node has its web console, which takes as much CPU time to start as the node."""
     hardware: Hardware | None = None
     """Set if the nodes are virtual machines."""
 
@@ -200,12 +190,12 @@ class Plan:
             raise LabError("input_unknown", kind="profile", name=repr(self.profile), known=", ".join(PROFILES))
 
     def quorum_path(self, folder: Path) -> str:
-        """Return the path of the lab's shared folder, as its nodes see it."""
+        """Return the path of the lab's shared directory, as its nodes see it."""
         return SHARED_POINT if self.namespaces else str(folder / SHARED_FOLDER)
 
     @property
     def slow(self) -> int:
-        """Return how many real seconds one second of a node takes."""
+        """Return the slowdown factor: real seconds per second of a node."""
         return self.hardware.slow if self.hardware else 1
 
     @property
@@ -217,14 +207,14 @@ class Plan:
 
     @property
     def machines(self) -> tuple[Machine, ...]:
-        """Return all machines in the order in which they are made. A lab without namespaces has only nodes."""
+        """Return all machines in creation order. A lab without namespaces has only nodes."""
         if not self.namespaces:
             return self.node_machines
         networks = (CLIENT_NETWORK, CONTROL_NETWORK) if self.hardware else (CLIENT_NETWORK,)
         return (Machine(SWITCH, 0, ()), Machine(CLIENT, 254, networks), *self.node_machines)
 
     def machine(self, word: str) -> Machine:
-        """Return the machine for a word such as `2`, `node2` or `client`."""
+        """Return the machine for a name or number such as `2`, `node2` or `client`."""
         wanted = f"node{word}" if word.isdigit() else word
         for machine in self.machines:
             if machine.name == wanted and machine.name != SWITCH:
@@ -233,12 +223,12 @@ class Plan:
         raise LabError("input_unknown", kind="machine", name=repr(word), known=names)
 
     def write(self, folder: Path) -> None:
-        """Write this plan into the folder of the lab."""
+        """Write this plan to the lab's directory."""
         (folder / PLAN_FILE).write_text(json.dumps(asdict(self), indent=1) + "\n")
 
     @staticmethod
     def read(folder: Path) -> Plan:
-        """Return the plan of the lab in a folder. Raise LabError if the folder has no lab."""
+        """Read the plan of the lab in a directory. Raise LabError if there is no lab."""
         try:
             plan = dict(json.loads((folder / PLAN_FILE).read_text()))
             hardware = plan.pop("hardware", None)
@@ -250,11 +240,11 @@ class Plan:
 
 
 def default_folder(name: str) -> Path:
-    """Return the folder for the lab with this name: the folder in QUORATE_LAB, or else a folder below /var/tmp."""
+    """Return the directory for the lab with this name: QUORATE_LAB if set, otherwise one under /var/tmp."""
     named = os.environ.get(FOLDER_ENVIRONMENT)
     if named:
         return Path(named).absolute()
-    # Each user has a separate base folder, because /var/tmp belongs to everybody.
+    # Each user has a separate base directory, because /var/tmp is world-writable.
     base = "quorate-lab" if os.geteuid() == 0 else f"quorate-lab-{os.geteuid()}"
     return Path("/var/tmp") / base / name
 

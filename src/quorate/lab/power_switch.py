@@ -1,7 +1,7 @@
-"""The fence device of a lab: a power switch that can really switch the machines off.
+"""The fence device of a lab: a power switch that really powers machines off.
 
-On each machine, the fence agent `fence_lab` sends its request to the switch, through a socket in the shared folder of
-the lab. The switch runs in the program that made the lab.
+On each machine, the fence agent `fence_lab` sends its request to the switch through a socket in the lab's shared
+directory. The switch runs in the process that created the lab.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ with socket.socket(socket.AF_UNIX) as switch:
 print(answer)
 sys.exit({{"on": 0, "off": 0 if given["action"] == "off" else 2}}.get(answer, 1))
 """
-"""The program of the fence agent. For the action `status`, its exit status is 0 for *on* and 2 for *off*."""
+"""The fence agent's source code. For the action `status`, it exits with 0 for *on* and 2 for *off*."""
 
 
 @contextlib.contextmanager
 def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]:
-    """Run the switch during this context. `power_off` lets a machine lose its power, if it has any."""
+    """Run the switch for the duration of the `with` block. `power_off` powers off a machine if it is on."""
 
     class Connection(socketserver.StreamRequestHandler):
         @override
@@ -58,7 +58,7 @@ def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]
 
 
 def _answer(lab: Lab, power_off: Callable[[str], object], action: str, name: str) -> str:
-    """Carry out a request of the fence agent. Return the state of the machine."""
+    """Execute a fence agent's request. Return the machine's power state."""
     if action == "monitor":
         return "on"
     machine = lab.machine(name)

@@ -1,6 +1,6 @@
-"""Find out what this machine allows a lab to do, by trying it.
+"""Detects what this host allows a lab to do, by trying it.
 
-The user id says little. Root in a container cannot create namespaces, and an ordinary user often can.
+The UID says little: root in a container cannot create namespaces, while an ordinary user often can.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def can_use_namespaces() -> bool:
 
 @functools.cache
 def why_no_namespaces() -> str:
-    """Return the reason why only a lab on loopback is possible, or an empty text."""
+    """Return why only a loopback lab is possible, or "" if namespaces work."""
     if os.geteuid() != 0:
         return "you are not root"
     if not _can_unshare("--net", "--uts", "--ipc", "--mount-proc"):

@@ -1,7 +1,7 @@
-"""Make the image of a lab's virtual machines, say how QEMU runs them, and give commands to a running QEMU.
+"""Builds the image of a lab's virtual machines and their QEMU command line, and sends QMP commands.
 
-QEMU uses KVM if a kernel really boots with it. Otherwise it emulates the processor, which is about twenty times slower.
-Then the clocks of the machines run slowly while there is work, so that time limits keep their meaning (decision 0260).
+QEMU uses KVM if a kernel really boots with it. Otherwise it emulates the CPU, which is about twenty times slower. The
+guest clocks then run slowly under load, so that timeouts keep their meaning (decision 0260).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from quorate.lab.systemd_machine import SOURCE
 
 PROGRAM: Final = ("qemu-system-x86_64", "-nodefaults", "-display", "none", "--m", "1024")
 USUAL_SLOW: Final = 6
-"""With this factor, three emulated nodes with the profile `wide` keep their leases on two cores."""
+"""With this factor, three emulated nodes with the `wide` profile keep their leases on two cores."""
 PROBE_LIMIT_S: Final = 20.0
 MONITOR_LIMIT_S: Final = 60.0
 CONSOLE_LOG: Final = "console.log"
@@ -34,15 +34,14 @@ _KERNEL_OPTIONS: Final = (
     "console=ttyS0 net.ifnames=0 systemd.show_status=0 systemd.getty_auto=0 systemd.condition-needs-update=0"
 )
 _FOR_EMULATION: Final = "mitigations=off notsc no_timer_check init_on_alloc=0 cryptomgr.notests norandmaps"
-"""With `norandmaps`, QEMU can use its translation of a library again in the next process.
+"""With `norandmaps`, QEMU can reuse its translation of a library in the next process.
 
-Nothing can slow the counter of the processor, so with `notsc` the kernel reads an emulated clock.
-"""
+The TSC cannot be slowed, so `notsc` makes the kernel read an emulated clock."""
 _SKIPPED: Final = "skipped-time"
 
 
 def prepare(folder: Path, wanted: Hardware) -> Hardware:
-    """Write the image into the folder of a lab. Return the hardware with all that depends on this computer."""
+    """Build the image in a lab's directory. Return the hardware with the host-dependent settings filled in."""
     script, image = SOURCE / "scripts/lab-image", folder / IMAGE_FOLDER
     if not script.exists():
         raise LabError("lab_image_failed", problem="this installation of Quorate has no scripts/lab-image")
@@ -57,7 +56,7 @@ def prepare(folder: Path, wanted: Hardware) -> Hardware:
 
 
 def command(folder: Path, machine: Machine, hardware: Hardware, options: Sequence[str], now_s: float) -> list[str]:
-    """Return the command that starts a machine of the lab in `folder`. `options` are for its kernel."""
+    """Return the command that starts a machine of the lab in `folder`. `options` are kernel parameters."""
     image, own = folder / IMAGE_FOLDER, folder / machine.name
     cards = ",".join(f"{network.interface}:{network.address(machine.host)}/24" for network in machine.networks)
     kernel = [_KERNEL_OPTIONS, f"machine={machine.name}", f"cards={cards}", *options]
@@ -65,13 +64,13 @@ def command(folder: Path, machine: Machine, hardware: Hardware, options: Sequenc
     if hardware.is_emulated:
         kernel.append(_FOR_EMULATION)
         words = ["env", *map("=".join, slow_clock(folder, hardware).items()), _shared_time(folder), *PROGRAM]
-    # The dates of the running machines have fallen behind. A machine that boots gets the same date.
+    # The clocks of the running machines lag behind. A booting machine gets the same date.
     date = datetime.fromtimestamp(hardware.made_s + (now_s - hardware.made_s) / hardware.slow + skipped_s(folder), UTC)
     words += ["-rtc", f"base={date:%Y-%m-%dT%H:%M:%S},clock=rt", *_boot(image, " ".join(kernel))]
     words += ["-daemonize", "-pidfile", f"{own}/pid", "-qmp", f"unix:{own}/monitor,server=on,wait=off"]
     words += ["-chardev", f"file,id=console,path={own}/{CONSOLE_LOG},append=on", "-serial", "chardev:console"]
     words += ["-device", "virtio-rng-pci", "-device", "i6300esb"]
-    # What QEMU has written stays in the cache of this computer when QEMU is killed, so it need not sync.
+    # QEMU's writes stay in the host's page cache when it is killed, so it need not sync.
     words += ["-drive", f"id=system,if=none,file={own}/system.qcow2,cache=unsafe"]
     words += ["-device", "virtio-blk-pci,drive=system"]
     for disk in hardware.disks:
@@ -92,28 +91,28 @@ def command(folder: Path, machine: Machine, hardware: Hardware, options: Sequenc
 
 
 def slow_clock(folder: Path, hardware: Hardware) -> dict[str, str]:
-    """Return the environment variables with which a program keeps the time of the lab's machines."""
+    """Return the environment variables that make a program use the clock of the lab's machines."""
     return {"LD_PRELOAD": str(folder / IMAGE_FOLDER / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
 
 
 def skip_command(folder: Path) -> tuple[str, ...]:
-    """Return the command that moves the clocks of a lab's machines forward whenever this computer is idle."""
+    """Return the command that advances the machines' clocks whenever the host is idle."""
     return ("env", _shared_time(folder), str(folder / IMAGE_FOLDER / "skip-idle-time"))
 
 
 def skipped_s(folder: Path) -> float:
-    """Return by how many seconds the clocks of a lab's machines were moved forward so far."""
+    """Return by how many seconds the machines' clocks have been advanced so far."""
     file = folder / _SKIPPED
     return int.from_bytes(file.read_bytes(), sys.byteorder) / 1e9 if file.exists() else 0.0
 
 
 def disk_file(own: Path, disk: str) -> Path:
-    """Return the file with the bytes of a data disk. `own` is the folder of its machine."""
+    """Return the image file of a data disk. `own` is its machine's directory."""
     return own / f"{disk}.img"
 
 
 def set_failing(own: Path, disk: str, *, failing: bool, running: bool) -> None:
-    """Let every read and write of a data disk fail, also after the next boot, or let the disk work again."""
+    """Make every read and write of a data disk fail, even across reboots, or make the disk work again."""
     mark = _failure_mark(own, disk)
     mark.touch() if failing else mark.unlink(missing_ok=True)
     if running:
@@ -122,7 +121,7 @@ def set_failing(own: Path, disk: str, *, failing: bool, running: bool) -> None:
 
 
 def ask(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
-    """Give a command to the QEMU of the machine whose folder is `own`, and return the answer. Raises LabError."""
+    """Send a QMP command to the machine whose directory is `own`, and return the result. Raises LabError."""
     answer: dict[str, Any] = {}
     try:
         with socket.socket(socket.AF_UNIX) as monitor, monitor.makefile() as lines:
@@ -153,9 +152,9 @@ def _boot(image: Path, options: str) -> tuple[str, ...]:
 
 
 def _kvm_works(image: Path) -> bool:
-    """Return True if the kernel boots with KVM. On some computers that are virtual themselves, it only hangs.
+    """Return True if the kernel boots with KVM. Under nested virtualization, it sometimes just hangs.
 
-    The answer is kept in /run, so until this computer boots again.
+    The result is cached in /run until the host reboots.
     """
     kept = Path("/run/quorate-lab-kvm")
     if not kept.exists():

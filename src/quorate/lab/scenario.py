@@ -1,7 +1,7 @@
-"""Run a lab with a web service on it, and measure from outside how long the service does not answer.
+"""Runs a lab with a web service, and measures the service's downtime from outside.
 
 The demo and the benchmarks use this module. It starts the cluster and the group with `quorate` commands, as a user
-would. The effect of each step is measured with the record of the prober.
+would. The effect of each step is measured from the prober's record.
 """
 
 from __future__ import annotations
@@ -38,15 +38,15 @@ PROGRAM = commands.PROGRAM
 PYTHON = "/usr/bin/python3" if Path("/usr/bin/python3").exists() else sys.executable
 _SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACHINE_ENVIRONMENT)
 WEB_SERVER = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
-"""The command line of the web server, without its address and port."""
+"""The web server's argv, without its address and port."""
 PROCESS = b"web_server.py"
 MOST_BYTES = 1 << 16
-"""More than the command line of any process in a lab."""
+"""More than the length of any lab process's command line."""
 
 
 @dataclass(frozen=True, slots=True)
 class StepResult:
-    """How long a step interrupted the service for clients, and how long each phase of the step took."""
+    """The downtime that a step caused for clients, and the duration of its phases."""
 
     outage_ms: float
     node_before: str
@@ -55,7 +55,7 @@ class StepResult:
 
 
 class Scenario:
-    """Runs a lab with a cluster and a web service, and measures interruptions of this service."""
+    """Runs a lab with a cluster and a web service, and measures the service's outages."""
 
     def __init__(self, lab: Lab, say: Callable[[str], None]) -> None:
         self.lab = lab
@@ -76,7 +76,7 @@ class Scenario:
         return done.stdout
 
     def ask(self, *words: str) -> dict[str, object]:
-        """Run a `quorate` command with `--json` on any node that has power, and return the decoded answer."""
+        """Run a `quorate` command with `--json` on any running node, and return the decoded output."""
         problems: list[str] = []
         for machine in self.lab.plan.node_machines:
             if self.lab.backend.is_on(machine) and not self.lab.backend.is_frozen(machine):
@@ -90,9 +90,9 @@ class Scenario:
         raise LabError("lab_silent", command=" ".join(words), problems="; ".join(problems) or "no node is on")
 
     def until(self, what: str, holds: Callable[[], bool], limit_s: float = 30.0, *, eager: bool = False) -> None:
-        """Wait until `holds` returns True.
+        """Poll until `holds` returns True. Raise LabError after `limit_s` seconds.
 
-        Raise LabError after `limit_s` seconds. If `eager` is True, the function checks more often, for benchmarks.
+        With `eager`, poll more often, for benchmarks.
         """
         deadline_s = time.monotonic() + limit_s
         while True:
@@ -102,21 +102,21 @@ class Scenario:
             now_s = time.monotonic()
             if now_s > deadline_s:
                 raise LabError("lab_too_slow", limit_s=f"{limit_s:.0f}", event=what)
-            # Each check starts a process. Pause between the checks, so that they do not slow down the cluster.
+            # Each poll starts a process, so pause in between to avoid slowing down the cluster.
             time.sleep(CHECK_INTERVAL_S if eager else max(CHECK_INTERVAL_S, 2 * (now_s - began_s)))
 
     # ---------------------------------------------------------------- start
 
     def bring_up(self) -> None:
-        """Form the cluster, let the other nodes join, and wait until every node votes."""
+        """Form the cluster, join the other nodes, and wait until every node votes."""
         self.lab.recipe(self.say, PROGRAM).bring_up()
         count = self.voters
         self.until(f"{count} voters are up", lambda: self.all_vote(count), 60.0)
 
     def forget_failures(self) -> None:
-        """Clear the counted failures of all nodes, as an operator does after a drill. Raise LabError.
+        """Reset the failure counts of all nodes, as an operator does after a drill. Raises LabError.
 
-        A lab has the shipped defaults. So the third failure of a node within an hour would put it into quarantine.
+        A lab uses the shipped defaults, so a node's third failure within an hour would quarantine it.
         """
         nodes = decode(encode(self.ask("node", "list")), NodeList).nodes
         if failed := [node.name for node in nodes if node.failures]:
@@ -125,12 +125,12 @@ class Scenario:
             self.ask("node", "clear-quarantine", name)
 
     def allow_repeated_failures(self) -> None:
-        """Switch off quarantine and expulsion limit, for a trial that lets the same nodes fail again and again."""
+        """Disable quarantine and the expulsion limit, for a test that fails the same nodes repeatedly."""
         self.ask("cluster", "set", "quarantine_threshold=0", "expulsion_limit=0")
 
     @property
     def voters(self) -> int:
-        """Return the number of voters in a healthy cluster: the nodes and the quorum resource, but at most seven."""
+        """Return the number of voters in a healthy cluster: the nodes plus the quorum resource, at most seven."""
         return min(MAX_VOTERS, len(self.lab.plan.node_machines) + (self.lab.plan.quorum == "directory"))
 
     def all_vote(self, count: int) -> bool:
@@ -145,8 +145,8 @@ class Scenario:
         return len(store["voters_up"]) == count and all(node["state"] != "joining" for node in nodes)
 
     def make_group(self, preferred: str = "node2", *, failback: bool = True) -> str:
-        """Create and start a group with a web server. Return the address and port at which it answers."""
-        # After a complete stop, let the first node that returns start the group at once, without waiting for the
+        """Create and start a group with a web server. Return its address and port."""
+        # After a full stop, let the first node that returns start the group immediately, without waiting for the
         # preferred owner. The tests measure takeovers, not waits (decision 0083).
         self.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
         back = ("--failback", "immediate") if failback else ()
@@ -191,14 +191,14 @@ class Scenario:
         )
 
     def answering(self) -> str:
-        """Return the name of the node that answered the last probe, or an empty text if the probe failed."""
+        """Return the name of the node that served the last probe, or "" if that probe failed."""
         probes = outages.read(self.record_path)
         return probes[-1].node if probes and probes[-1].ok else ""
 
     def measure_outage(self, began_s: float, settle_s: float = 0.4) -> StepResult:
-        """Return how long the service was interrupted since `began_s`. A gap of the prober itself does not count.
+        """Return the service's downtime since `began_s`, not counting stalls of the prober itself.
 
-        Wait `settle_s` first, so that the record is complete.
+        Waits `settle_s` first, so that the record is complete.
         """
         time.sleep(settle_s)
         probes = outages.between(outages.read(self.record_path), began_s * 1000 - 100, boot_time_s() * 1000)
@@ -214,7 +214,7 @@ class Scenario:
         )
 
     def server_pid(self, machine: Machine) -> int:
-        """Return the process id of the web server on this machine."""
+        """Return the PID of the web server on this machine."""
         found = group_processes(self.lab, machine)
         if not found:
             raise LabError("process_missing", machine=machine.name, processes="web server")
@@ -229,7 +229,7 @@ def _own_user() -> str:
 
 
 def prefer_own_programs() -> None:
-    """Put the programs of this Python environment first in PATH, for everything that a lab starts."""
+    """Put this Python environment's programs first in PATH, for everything that a lab starts."""
     os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', '')}"
 
 
@@ -242,14 +242,14 @@ def is_web_server(command_line: bytes) -> bool:
 
 
 def group_processes(lab: Lab, machine: Machine, is_of_group: Callable[[bytes], bool] = is_web_server) -> list[int]:
-    """Return the ids of the processes on a machine whose command line is that of a group. Zombies are left out."""
+    """Return the PIDs of a machine's processes whose command line belongs to a group, excluding zombies."""
     return [pid for pid in lab.backend.processes(machine) if is_of_group(_command_line(pid))]
 
 
 def _command_line(pid: int) -> bytes:
-    """Return the command line of a process, or nothing if it has ended.
+    """Return a process's command line, or nothing if it has exited.
 
-    Tests call this some thousand times in a second, and `Path` needs four times as long.
+    Tests call this thousands of times per second, and `Path` takes four times as long.
     """
     try:
         file = os.open(f"/proc/{pid}/cmdline", os.O_RDONLY)

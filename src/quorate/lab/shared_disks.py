@@ -1,8 +1,8 @@
-"""Disks that several machines of a lab share, as the disks of a storage network.
+"""Disks that several lab machines share, as in a SAN.
 
-All machines of a lab have one kernel. It would write the data of a machine that has lost power, and show a machine its
-own old copy of a disk. Therefore each machine has a loop device of its own for each disk. A power loss first forbids
-every further write to these devices, and the machine gets new devices when its power returns.
+All lab machines run on one kernel. It would flush the data of a machine that has lost power, and show a machine stale
+cached blocks. So each machine has its own loop device for each disk. A power loss first blocks all further writes to
+these devices, and the machine gets new devices when it is powered on again.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 POINT: Final = "/run/disks"
-"""The folder in which every machine sees the disks by their names."""
+"""The directory in which every machine sees the disks by name."""
 SIZE_BYTES: Final = 512 << 20
-"""The size of a disk. Its file grows only with the data that are written."""
+"""The size of a disk. The image is sparse."""
 COMMAND_LIMIT_S: Final = 60.0
 
 _SHOW: Final = read_script(__file__, "show-disk")
@@ -36,13 +36,13 @@ def path(disk: str) -> str:
 
 
 class SharedDisks:
-    """Disks with the file system ext4, in files of the lab."""
+    """ext4 disks, backed by image files in the lab's directory."""
 
     def __init__(self, lab: Lab, disks: Sequence[str]) -> None:
         self.lab = lab
         self._images = {disk: lab.folder / f"{disk}.disk" for disk in disks}
         self._devices: dict[str, dict[str, str]] = {}
-        """The devices of each machine that has power, by the name of the disk."""
+        """The devices of each powered-on machine, by disk name."""
         self._power = threading.Lock()
         for image in self._images.values():
             Ledger(lab.folder / LEDGER_FILE).record_disk(image)
@@ -51,7 +51,7 @@ class SharedDisks:
             _run("mkfs.ext4", "-q", "-E", "nodiscard", str(image))
 
     def attach(self, machine: str | int) -> None:
-        """Show all disks to a machine. Call this function each time when the machine has got its power."""
+        """Attach all disks to a machine. Call this after every power-on."""
         name = self.lab.machine(machine).name
         devices = self._devices[name] = {}
         for disk, image in self._images.items():
@@ -65,21 +65,21 @@ class SharedDisks:
                 raise LabError("lab_program_failed", command=f"mknod on {name}", problem=backends.error_text(done))
 
     def detach(self, machine: str | int) -> None:
-        """Remove the devices of a machine that is off."""
+        """Detach the devices of a machine that is off."""
         for device in self._devices.pop(self.lab.machine(machine).name, {}).values():
             _run("losetup", "--detach", device)
 
     def power_off(self, machine: str | int) -> float:
-        """Let a machine lose its power. Data that it has not written to the disks are lost.
+        """Power off a machine. Data that it has not written to the disks is lost.
 
-        Return the boot time at which this began. Do nothing if another thread has switched the machine off.
+        Return the boot time at which this began. Do nothing if another thread has already powered it off.
         """
         target = self.lab.machine(machine)
         began_s = boot_time_s()
         with self._power:
             if self.lab.backend.is_on(target):
-                # If a file system is shut down, the kernel can report the success of a write that it has just dropped.
-                # A program must not live to tell its clients.
+                # During a file system shutdown, the kernel can report success for a write that it just dropped. Freeze
+                # the machine first, so that no program acknowledges such a write to its clients.
                 if not self.lab.backend.is_frozen(target):
                     self.lab.freeze(machine)
                 self._stop_writes(target)
@@ -96,7 +96,7 @@ class SharedDisks:
 
 
 def _run(*words: str) -> str:
-    """Run a program on this computer, and return its output. Raise LabError if it fails."""
+    """Run a program on the host and return its output. Raise LabError if it fails."""
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     if done.returncode:
         raise LabError("lab_program_failed", command=" ".join(words), problem=backends.error_text(done))

@@ -1,9 +1,9 @@
-"""Connect the machines of a lab with networks, and cut connections between them.
+"""Connects the machines of a lab to networks, and partitions them.
 
-The switch is a network namespace with a bridge for each network, and a port for each machine and network. The commands
-`ip` and `nft` make all changes inside this namespace, many in one call. To cut a connection, this module adds its two
-ports to a set. The bridge drops every frame that comes in at the first port and goes out at the second port. The sender
-gets no error, and no interface changes its state, as with a cable that is broken in one direction.
+The switch is a network namespace with one bridge per network, and one port per machine and network. `ip` and `nft` make
+all changes inside this namespace, in batches. For a partition, this module adds a pair of ports to a set, and the
+bridge drops every frame from the first port to the second. The sender gets no error and no interface changes its state,
+as with a cable that is broken in one direction.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from quorate.lab.plan import LabError, Machine, Network
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 Inside = Callable[[Sequence[str]], list[str]]
-"""A function that gets a command, and returns another command that runs the first one with the network of a machine."""
+"""Wraps a command so that it runs in a machine's network namespace."""
 
 _RULES: Final = """
 table bridge lab {
@@ -34,15 +34,14 @@ _SKIP_DAD: Final = read_script(__file__, "skip-dad")
 
 
 class Switch:
-    """Changes the switch of one lab. `inside` returns commands that run inside the switch."""
+    """Controls the switch of one lab. `inside` wraps commands to run in its namespace."""
 
     def __init__(self, inside: Inside) -> None:
         self._inside = inside
 
     def build(self, networks: Iterable[Network]) -> None:
-        """Make the bridges of all networks, and a packet filter that drops nothing yet."""
-        # Some kernels also check frames on bridges with the IP filters of this computer. Switch these checks off for
-        # the lab.
+        """Create the bridges of all networks, and a packet filter that drops nothing yet."""
+        # Some kernels also pass bridged frames through the host's IP filters. Disable that for the lab.
         _execute(self._inside(shell_command(_UNFILTER_BRIDGES)))
         lines = ["link set lo up"]
         for network in networks:
@@ -52,17 +51,16 @@ class Switch:
         _execute(self._inside(["nft", "-f", "-"]), _RULES)
 
     def connect(self, machine: Machine, pid: int, there: Inside) -> None:
-        """Make the ports of a machine, set its addresses, and connect it to the bridges.
+        """Create a machine's ports, set its addresses, and connect it to the bridges.
 
-        `pid` is the process id of the machine's first process.
+        `pid` is the PID of the machine's init process.
         """
         self._ip(
             f"link add name {machine.port(network)} type veth"
             f" peer name {network.interface} address {network.hardware_address(machine.host)} netns {pid}"
             for network in machine.networks
         )
-        # Do not check if link-local addresses are in use, because a new machine would wait for seconds until the check
-        # is done.
+        # Skip duplicate address detection for link-local addresses, which would delay a new machine by seconds.
         _execute(there(shell_command(_SKIP_DAD)))
         lines = ["link set lo up"]
         for network in machine.networks:
@@ -83,28 +81,25 @@ class Switch:
         )
 
     def unplug(self, machine: Machine) -> None:
-        """Disconnect the machine's ports from the bridges.
-
-        The machine's interfaces stay up, so it does not notice the change.
-        """
+        """Disconnect the machine's ports from the bridges. Its interfaces stay up, so it does not notice."""
         self._ip(f"link set dev {machine.port(network)} nomaster" for network in machine.networks)
 
     def remove(self, machine: Machine) -> None:
-        """Delete the machine's ports, even if its namespace does not exist any more."""
+        """Delete the machine's ports, even if its namespace no longer exists."""
         self._ip((f"link del dev {machine.port(network)}" for network in machine.networks), force=True)
 
     def cut(self, cuts: Iterable[Cut]) -> None:
-        """Drop all frames of these connections from now on."""
+        """Drop all frames on these links from now on."""
         elements = ", ".join(f'"{cut.sender}-{cut.network}" . "{cut.receiver}-{cut.network}"' for cut in cuts)
         if elements:
             _execute(self._inside(["nft", "-f", "-"]), f"add element bridge lab cut {{ {elements} }}\n")
 
     def heal(self) -> None:
-        """Let all cut connections work again."""
+        """Remove all partitions."""
         _execute(self._inside(["nft", "flush", "set", "bridge", "lab", "cut"]))
 
     def cuts(self) -> list[Cut]:
-        """Return all connections that are cut now, as the kernel reports them."""
+        """Return all current partitions, as the kernel reports them."""
         ruleset = json.loads(_execute(self._inside(["nft", "-j", "list", "set", "bridge", "lab", "cut"])))
         pairs = [
             element["concat"]

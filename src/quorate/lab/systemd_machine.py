@@ -1,12 +1,12 @@
-"""Run a real systemd as the first process of a lab machine, on a disk of its own.
+"""Runs a real systemd as the init process of a lab machine, on the machine's own disk.
 
-The machine sees the files of this computer below the files on its disk (`lab.machine_disk`, with an overlay). So all
-programs of this computer exist on the machine, too. The machine can change and install everything without any effect on
-this computer. If QUORATE_LAB_SYSTEM names a folder with another Linux, the machine sees that instead, without Quorate.
+The machine's root is an overlay of its disk (`lab.machine_disk`) over the host's files. So it has all of the host's
+programs, and can change or install anything without affecting the host. If QUORATE_LAB_SYSTEM names a directory with
+another Linux, that is the lower layer instead, without Quorate.
 
-The machine must not change the kernel of this computer. Therefore it can write only the network settings in /proc/sys,
-and nothing in /sys except its own control groups. A new machine has no services of this computer, only those that
-every Debian starts. The service `quorate` is there, but only starts after `systemctl enable --now quorate`.
+The machine must not change the host's kernel. So it can write only the network settings in /proc/sys, and nothing in
+/sys except its own cgroups. A new machine has none of the host's services, only those that every Debian starts. The
+unit `quorate` is installed, but starts only after `systemctl enable --now quorate`.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ SOURCE: Final = Path(__file__).resolve().parents[3]
 _DEVICES: Final = ("null", "zero", "full", "random", "urandom", "tty")
 _LINKS: Final = {"ptmx": "pts/ptmx", "fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}
 _CONSOLES: Final = ("getty.target", "console-getty.service", "systemd-pstore.service")
-"""Units that have no use without a screen or a kernel of the machine's own."""
+"""Units that are useless without a screen or a kernel of the machine's own."""
 
 
 def make_root(machine: str, folder: Path) -> Path:
-    """Mount everything that the machine will see, and return its root folder. Raises OSError.
+    """Mount everything that the machine will see, and return its root directory. Raises OSError.
 
-    Call this function in the mount namespace of the machine, where /run is already empty.
+    Call this in the machine's mount namespace, where /run is already empty.
     """
     disk, root = machine_disk.POINT, Path("/run/lab/root")
     machine_disk.mount(folder)
@@ -58,15 +58,15 @@ def make_root(machine: str, folder: Path) -> Path:
         path.mkdir(exist_ok=True)
         _bind(path, root / (place or str(path)).lstrip("/"))
     for path in {SOURCE, Path(sys.prefix), Path(sys.base_prefix)}:
-        if path.stat().st_dev != Path("/").stat().st_dev:  # an overlay has only the files of one file system
+        if path.stat().st_dev != Path("/").stat().st_dev:  # an overlay covers only one file system
             _bind(path, root / str(path).lstrip("/"))
     return root
 
 
 def start(root: Path, arguments: tuple[str, ...] = ()) -> NoReturn:
-    """Replace this process with systemd, which sees `root` as its root folder. Raises OSError.
+    """Exec systemd with `root` as its root directory. Raises OSError.
 
-    `arguments` are options of the kernel command line that systemd reads.
+    `arguments` are kernel command line options that systemd reads.
     """
     kernel.change_root(str(root))
     _mount("--make-rshared", "/")
@@ -75,12 +75,12 @@ def start(root: Path, arguments: tuple[str, ...] = ()) -> NoReturn:
 
 
 def wait_for_boot(command: list[str], limit_s: float) -> str:
-    """Wait until systemd has started all units. Return "", or what is wrong.
+    """Wait until systemd has started all units. Return "" on success, otherwise the error.
 
-    `command` has the first words of a command that runs on the machine.
+    `command` is the argv prefix that runs a command on the machine.
     """
-    # Each question enters the machine again. A process that enters while `start` changes the root folder can keep the
-    # former root folder, and would never find systemd.
+    # Enter the machine anew for each query. A process that enters while `start` changes the root directory can keep the
+    # previous root, and would never find systemd.
     words = (*command, "systemctl", "is-system-running", "--wait")
     deadline_s, answer = time.monotonic() + limit_s, "none"
     with contextlib.suppress(subprocess.TimeoutExpired):
@@ -89,14 +89,14 @@ def wait_for_boot(command: list[str], limit_s: float) -> str:
             if done.stdout.strip() in {"running", "degraded"}:
                 return ""
             answer = " ".join((done.stdout + done.stderr).split())
-            if answer.startswith("nsenter: cannot open"):  # the machine has ended
+            if answer.startswith("nsenter: cannot open"):  # the machine has exited
                 return answer
             time.sleep(BOOT_CHECK_INTERVAL_S)
     return f"systemd has not started all units within {limit_s:.0f} s (its last answer: {answer})"
 
 
 def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
-    """Make the files of a system those of a new machine. `with_quorate` installs this release from its source."""
+    """Reset a system's files to those of a new machine. `with_quorate` installs this release from source."""
     for path in (*root.glob("etc/systemd/system/*.wants"), *root.glob("etc/systemd/system/*.requires")):
         shutil.rmtree(path)
     # The set-up masks only the services that it has installed itself. A lab must not depend on who installed them.
@@ -105,15 +105,15 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
             entry.unlink()
     for service in root.glob("etc/rc?.d/S*"):
         service.unlink()
-    (root / "usr/sbin/policy-rc.d").unlink(missing_ok=True)  # container images forbid the start of services with it
+    (root / "usr/sbin/policy-rc.d").unlink(missing_ok=True)  # container images use it to forbid starting services
     for state in ("etc", "var/lib", "var/log"):
         shutil.rmtree(root / state / "quorate", ignore_errors=True)
     (root / "etc/hostname").write_text(f"{machine}\n")
     (root / "etc/machine-id").write_text(f"{uuid.uuid4().hex}\n")
     (root / "etc/fstab").write_text("")
     masked = [root / "etc/systemd/system" / unit for unit in _CONSOLES]
-    # systemd deletes the files in /tmp at every boot. The overlay would hide files of this computer that are in use.
-    # For the same reason, no file system is mounted there.
+    # systemd cleans /tmp at every boot, and the overlay would then hide host files that are in use. For the same
+    # reason, nothing is mounted there.
     for path in (*masked, root / "etc/tmpfiles.d/tmp.conf", root / "etc/systemd/system/tmp.mount"):
         path.unlink(missing_ok=True)
         path.symlink_to("/dev/null")
@@ -131,9 +131,9 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
 
 
 def _let_all_users_reach(root: Path, folders: set[Path]) -> None:
-    """Let programs of every user use these folders, as they can use an installed package.
+    """Make these directories accessible to all users, like an installed package.
 
-    On this computer, they can be below the home folder of root. Only the machine's own files are changed.
+    On the host, they may be under root's home directory. Only the machine's own files are changed.
     """
     for parent in {parent for folder in folders for parent in folder.resolve().parents}:
         place = root / str(parent).lstrip("/")
@@ -145,7 +145,7 @@ def _mount_kernel_files(root: Path) -> None:
     _mount("-t", "proc", "proc", f"{root}/proc")
     _bind(Path("/proc/sys"), root / "proc/sys")
     _mount("-o", "remount,bind,ro", f"{root}/proc/sys")
-    _bind(Path("/proc/sys/net"), root / "proc/sys/net")  # these settings belong to the machine's own network
+    _bind(Path("/proc/sys/net"), root / "proc/sys/net")  # these settings belong to the machine's network namespace
     _mount("-t", "sysfs", "sysfs", f"{root}/sys")
     _mount("-o", "remount,bind,ro", f"{root}/sys")
     _mount("-t", "cgroup2", "cgroup2", f"{root}/sys/fs/cgroup")

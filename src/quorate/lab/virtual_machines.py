@@ -1,8 +1,8 @@
-"""Run the nodes of a lab as virtual machines with Debian's kernel, a real boot, a watchdog device and data disks.
+"""Runs a lab's nodes as virtual machines with Debian's kernel, a real boot, a watchdog device and data disks.
 
-The switch and the client are the same as in a lab with namespaces, so connections are cut in the same way. Each QEMU
-runs in the control group of its machine and in the network of the switch. Commands reach a machine with ssh, over a
-network that is never cut.
+The switch and the client are the same as in a namespace lab, so partitions work the same way. Each QEMU runs in its
+machine's cgroup and in the switch's network namespace. Commands reach a machine by ssh, over a network that is never
+partitioned.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from quorate.model.base import decode, replace
 from quorate.runtime.overriding import override
 
 COMMAND_LIMIT_S: Final = 60.0
-"""Seconds of the machine for each command that this module runs there."""
+"""Timeout for each command that this module runs on a machine, in guest seconds."""
 CONSOLE_LINES: Final = 3
 _SSH_OPTIONS: Final = (
     "BatchMode=yes",
@@ -53,7 +53,7 @@ _SSH_OPTIONS: Final = (
 
 
 class VirtualMachines(Namespaces):
-    """Runs the machines of the lab in a folder with QEMU."""
+    """Runs a lab's machines with QEMU."""
 
     def __init__(self, plan: Plan, hardware: Hardware, folder: Path) -> None:
         super().__init__(plan, folder)
@@ -62,7 +62,7 @@ class VirtualMachines(Namespaces):
 
     @override
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
-        """Start a machine, and connect its networks. `wait_for_boot` waits until a node can run commands."""
+        """Start a machine and connect its networks. Use `wait_for_boot` to wait until a node can run commands."""
         if not machine.number:
             super().power_on(machine)
             if machine == self._client and self._hardware.is_emulated:  # the client runs as long as the lab
@@ -93,13 +93,13 @@ class VirtualMachines(Namespaces):
             if done.stdout.strip() in {"running", "degraded"}:
                 return
             answer = error_text(done)
-            time.sleep(1.0)  # the machine cannot report that ssh listens
+            time.sleep(1.0)  # the machine cannot signal that sshd is listening
         problem = f"it has not booted within {limit_s:.0f} s (the last answer: {answer})"
         raise self._not_started(machine, problem)
 
     @override
     def power_off(self, machine: Machine) -> None:
-        """Kill QEMU. The machine loses what its kernel has not written to a disk."""
+        """Kill QEMU. The machine loses whatever its kernel has not written to disk."""
         self._require_node(machine)
         self._first(machine).kill()
         self._end_connection(machine)
@@ -113,7 +113,7 @@ class VirtualMachines(Namespaces):
 
     @override
     def freeze(self, machine: Machine) -> None:
-        """Pause the machine as a hypervisor does: its clocks stop, too. Packets for it are lost."""
+        """Pause the machine as a hypervisor does: its clocks stop too, and packets to it are lost."""
         self._require_node(machine)
         self._first(machine)
         qemu.ask(self._folder / machine.name, "stop")
@@ -121,7 +121,7 @@ class VirtualMachines(Namespaces):
 
     @override
     def unfreeze(self, machine: Machine) -> None:
-        """Let the machine continue, and also the processes of its node that a signal has stopped."""
+        """Resume the machine, and any of its node's processes that a signal has stopped."""
         self._require_node(machine)
         if self.is_frozen(machine):
             self._switch.plug(machine)
@@ -141,15 +141,15 @@ class VirtualMachines(Namespaces):
 
     @override
     def environment(self, machine: Machine) -> dict[str, str]:
-        """Return the environment variables for commands. On the client, they slow the clock like that of the nodes."""
+        """Return the environment for commands. On the client, it slows the clock to match the nodes."""
         slow = qemu.slow_clock(self._folder, self._hardware) if machine == self._client else {}
         return super().environment(machine) | slow
 
     @override
     def node_processes(self, machine: Machine) -> dict[str, list[int]]:
-        """Return the processes of a node by their role, as the machine numbers them, if the machine answers."""
+        """Return a node's processes by role, with guest PIDs. Return nothing if the machine does not respond."""
         found: dict[str, list[int]] = {}
-        with contextlib.suppress(LabError):  # it is off, paused, or boots
+        with contextlib.suppress(LabError):  # it is off, paused or booting
             lines = self._on_machine(machine, "ps", "-eww", "-o", "pid=,args=") if machine.number else []
             for pid, *arguments in map(str.split, lines):
                 if role := role_of(arguments):
@@ -167,14 +167,14 @@ class VirtualMachines(Namespaces):
         self._on_machine(machine, "kill", "-STOP", *map(str, pids))
 
     def set_failing(self, machine: Machine, disk: str, *, failing: bool) -> None:
-        """Let every read and write of a node's data disk fail, or let the disk work again."""
+        """Make every read and write of a node's data disk fail, or make the disk work again."""
         known = self._hardware.disks if machine.number else ()
         if disk not in known:
             raise LabError("input_unknown", kind="data disk", name=repr(disk), known=", ".join(known) or "none")
         qemu.set_failing(self._folder / machine.name, disk, failing=failing, running=self.is_on(machine))
 
     def delay(self, machine: Machine, networks: Sequence[Network], delay_ms: int, loss_percent: float) -> None:
-        """Delay or lose the packets that a node sends on these networks, until the next call or the next boot."""
+        """Delay or drop the packets that a node sends on these networks, until the next call or reboot."""
         if not machine.number:
             known = ", ".join(one.name for one in self._plan.node_machines)
             raise LabError("input_unknown", kind="node", name=repr(machine.name), known=known)
@@ -183,10 +183,10 @@ class VirtualMachines(Namespaces):
             self._on_machine(machine, "tc", "qdisc", "replace", "dev", network.interface, "root", *rule)
 
     def share_profile(self, machine: Machine) -> None:
-        """Copy root's profile from a node to the client. Commands there are quick, because they are not emulated."""
+        """Copy root's client context from a node to the client, where commands are fast because not emulated."""
         place = f"quorate/profiles/{file_name(self._plan.name)}"
         text = "".join(self._on_machine(machine, "cat", f"/root/.config/{place}/profile.json"))
-        # The client is not on the networks of the cluster.
+        # The client is not on the cluster's networks.
         endpoints = tuple(
             f"https://{CLIENT_NETWORK.address(one.host)}:{DEFAULT_PORT}" for one in self._plan.node_machines
         )
@@ -213,7 +213,7 @@ class VirtualMachines(Namespaces):
         return self.network_command(self._client, (*ssh, *words))
 
     def _end_connection(self, machine: Machine) -> None:
-        """End the connection that all commands share. It would not notice that the machine is off."""
+        """Close the shared ssh master connection, which would not notice that the machine is off."""
         subprocess.run(self._ssh(machine, "-O", "exit"), capture_output=True, check=False, stdin=subprocess.DEVNULL)
 
     def _on_machine(self, machine: Machine, *words: str) -> list[str]:
@@ -233,7 +233,7 @@ class VirtualMachines(Namespaces):
             raise self._not_started(machine, error_text(done))
 
     def _not_started(self, machine: Machine, problem: str) -> LabError:
-        """Return the error with the end of the console in it, because a new lab is deleted after this error."""
+        """Return the error with the tail of the console log, because a new lab is deleted after this error."""
         lines = self._log(machine).read_text(errors="replace").splitlines() if self._log(machine).exists() else []
         console = " / ".join(lines[-CONSOLE_LINES:]) or "nothing"
         return LabError("virtual_machine_not_started", machine=machine.name, problem=problem, console=console)

@@ -1,8 +1,7 @@
-"""Run the small web server that is the clustered service in the demo and the benchmarks.
+"""The tiny web server that is the clustered service in the demo and the benchmarks.
 
-The web server answers every request with the name of its machine. The web server uses only a small part of Python's
-standard library, and runs with `python3 -I -S`. So the web server starts in about 20 ms, and hardly affects the
-measured times.
+It responds to every request with its machine's name. It uses little of the standard library and runs with `python3 -I
+-S`. So it starts in about 20 ms, and hardly affects the measured times.
 """
 
 import os
@@ -11,10 +10,10 @@ import sys
 
 
 def serve(address: str, port: int, node: str = "") -> None:
-    """Answer all connections one after the other, each with the name of this machine.
+    """Serve connections one at a time, responding to each with this machine's name.
 
-    On loopback, all nodes have the same host name and address. So the server answers with `node`, and shares its port:
-    if it ran on two nodes, clients would see both.
+    On loopback, all nodes have the same host name and address. So the server responds with `node` and sets
+    SO_REUSEPORT: if it ran on two nodes, clients would see both.
     """
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -29,7 +28,7 @@ def serve(address: str, port: int, node: str = "") -> None:
             connection.recv(4096)
             connection.sendall(head + body)
         except OSError:
-            pass  # this client has closed its connection; go on with the next client
+            pass  # this client has disconnected; continue with the next one
         finally:
             connection.close()
 

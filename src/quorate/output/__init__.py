@@ -1,1 +1,1 @@
-"""Turns the views of the API into text for people. The API, the console and the command line use this package."""
+"""Formats the API's views as text for users. Used by the API, the console and the CLI."""

@@ -1,7 +1,7 @@
-"""What people can do with an object, and what each act would do.
+"""The actions that users can run on an object, and their predicted consequences.
 
-Every act has the same dialog: what to choose, the consequences as the cluster's own preview tells them, a reason for
-the history, and the command that does the same. The console and `quorate top` show this dialog.
+Every action has the same dialog: options, the consequences from the cluster's preview, a reason for the history, and
+the equivalent command. The console and `quorate top` both show it.
 """
 
 from __future__ import annotations
@@ -19,64 +19,64 @@ Role = Literal["operator", "administrator"]
 Form = Mapping[str, str]
 _IGNORE_LOCKED: Final = {"ignore_locked": "true"}
 OVERRIDE: Final = "override"
-"""The field of a dialog that says that the act should be carried out although something forbids it."""
+"""The dialog field that forces an action although something forbids it."""
 
 
 class Choice(LocalValue):
-    """A field of the dialog in which people choose one of several values."""
+    """A dialog field with a fixed list of values."""
 
     name: str
     words: str
     values: tuple[tuple[str, str], ...]
-    """Each value with its words. The first one is chosen at the beginning."""
+    """Each value with its label. The first is the default."""
 
 
 class Action(LocalValue):
-    """One act on an object of one kind."""
+    """One action on one kind of object."""
 
     title: str
-    """What the button does, such as `Stop {}`. The name of the object fills the gap."""
+    """The button's label, such as `Stop {}`. The object's name replaces `{}`."""
     note: str = ""
-    """What else people should know."""
+    """Additional information for the user."""
     choices: Callable[[tuple[str, ...]], tuple[Choice, ...]] = lambda _: ()
-    """Return the fields of the dialog for a cluster with these other nodes."""
+    """Returns the dialog's fields, given the cluster's other nodes."""
     body: Callable[[Form], dict[str, object]] = lambda _: {}
-    """Return the body of the request. The form also has the name of the object, as `object`."""
+    """Returns the request body. The form also holds the object's name, as `object`."""
     options: Callable[[Form], tuple[str, ...]] = lambda _: ()
-    """Return the options of the command that does the same."""
+    """Returns the options of the equivalent command."""
     query: Mapping[str, str] = {}
-    """The parameters of the request."""
+    """The query parameters of the request."""
     command: str = ""
-    """The name of the command, if it differs from the name of the act."""
+    """The command's name, if it differs from the action's."""
     route: str = ""
-    """The last part of the route in the API, if it differs from the name of the act."""
+    """The last segment of the API path, if it differs from the action's name."""
     waits: bool = True
-    """True if the command can wait for the effect."""
+    """True if the command supports `--wait`."""
     needs_reason: bool = False
-    """True if the cluster refuses the act without a reason."""
+    """True if the cluster rejects the action without a reason."""
     role: Role = "operator"
-    """The role that the act needs."""
+    """The role that the action requires."""
     method: str = "POST"
     ends_object: bool = False
-    """True if the object does not exist any more afterwards."""
+    """True if the action deletes the object."""
     is_final: bool = False
-    """True if nobody can take the act back, so that people must type the name of the object."""
+    """True if the action is irreversible, so the user must type the object's name to confirm."""
     is_done_by_node: bool = False
-    """True if only the node that is named can carry the act out."""
+    """True if only the named node can execute the action."""
     override: str = ""
-    """The option that carries the act out although something forbids it."""
+    """The CLI option that forces the action although something forbids it."""
     override_query: Mapping[str, str] = {}
-    """The parameters of the request that do the same as `override`."""
+    """The query parameters that are equivalent to `override`."""
     opposite: str = ""
-    """The act that undoes this one."""
+    """The action that undoes this one."""
     is_in_menus: bool = True
-    """False if a page offers the act only when it can help."""
+    """False if a page offers the action only when it can help."""
     short: str = ""
-    """The words in a menu, if they are not simply the title without the name."""
+    """The menu label, if it is not simply the title without the name."""
 
     @property
     def menu(self) -> str:
-        """Return the words in a menu of the object."""
+        """Return the label in the object's menu."""
         return self.short or self.title.replace(" {}", "").removesuffix(" of")
 
 
@@ -256,18 +256,18 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
 
 
 def acts_of(kind: Kind) -> tuple[tuple[str, str], ...]:
-    """Return the acts on objects of this kind, each with its title."""
+    """Return the verb and menu label of each action on this kind of object."""
     return tuple((verb, action.menu) for (own, verb), action in ACTIONS.items() if own == kind and action.is_in_menus)
 
 
 def path_of_act(kind: Kind, name: str, verb: str) -> tuple[str, ...]:
-    """Return the parts of the path in the API, after `/v1`."""
+    """Return the segments of the action's API path, after `/v1`."""
     action = ACTIONS[kind, verb]
     return (kind, name) if action.method == "DELETE" else (kind, name, action.route or verb)
 
 
 def command_line(kind: Kind, name: str, verb: str, action: Action, form: Form) -> str:
-    """Return the command that does the same."""
+    """Return the equivalent CLI command."""
     reason = ("--reason", form["reason"]) if form.get("reason") else ()
     wait = ("--wait",) if action.waits else ()
     override = (action.override,) if form.get(OVERRIDE) else ()
@@ -285,7 +285,7 @@ class Consequence(LocalValue):
 
 
 class Consequences(LocalValue):
-    """What an act would do, the worst first."""
+    """The predicted effects of an action, worst first."""
 
     summary: str
     is_bad: bool
@@ -294,9 +294,9 @@ class Consequences(LocalValue):
 
 
 def consequences(preview: Preview, groups: int = 0) -> Consequences:
-    """Return what an act would do, from the cluster's own preview.
+    """Return the effects of an action, from the cluster's preview.
 
-    `groups` is the number of all groups, from which follows how many are not affected. 0 means that it is not known.
+    `groups` is the total number of groups, used to count the unaffected ones. 0 means unknown.
     """
     offline = [
         Consequence(one.group, "not served", "; ".join(one.why), True) for one in preview.unserved if not one.before
@@ -328,7 +328,7 @@ def consequences(preview: Preview, groups: int = 0) -> Consequences:
 
 def _consequence(group: str, steps: list[StepView]) -> Consequence:
     moves = [step for step in steps if step.what in {"move", "place"}]
-    # The reasons of the decision say more than its cause, and the first one counts the most.
+    # A decision's reasons are more informative than its cause, and the first reason matters most.
     reasons = [reason.text for step in moves or steps for reason in step.reason_data[:1]]
     why = "; ".join(dict.fromkeys(reasons or [reason for step in steps for reason in step.why]))
     if moves:

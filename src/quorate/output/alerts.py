@@ -1,4 +1,4 @@
-"""Turns alerts and their receivers into pages."""
+"""Formats alerts and alert receivers."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def _filters(receiver: AlertReceiverView) -> tuple[str, str]:
 
 
 def target_of(receiver: AlertReceiverView) -> str:
-    """Return where the messages go, or that this is a secret."""
+    """Return a receiver's target, or a placeholder if it is a secret."""
     return receiver.target or "(secret)"
 
 
@@ -50,7 +50,7 @@ def alerts_page(found: AlertList) -> Page:
 
 
 def told(alert: AlertView) -> str:
-    """Return who was told of an alert, and who was not reached."""
+    """List the receivers of an alert, marking those that were not reached."""
     words = {"sent": "", "waiting": " (not reached yet)", "given_up": " (not reached)"}
     return ", ".join(f"{one.receiver}{words[one.result]}" for one in alert.deliveries)
 

@@ -1,4 +1,4 @@
-"""Turns the availability of groups into a page."""
+"""Formats the availability of groups."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.schema.availability import AvailabilityList, GroupAvailabilityView,
 
 
 def availability_page(found: AvailabilityList) -> Page:
-    """Return a page with one row for each group, the lowest availability first."""
+    """Return a page with one row per group, lowest availability first."""
     if not found.groups:
         return Page((Section(sentences=(f"nothing is recorded for {found.month}",)),))
     rows = tuple(
@@ -22,14 +22,14 @@ def availability_page(found: AvailabilityList) -> Page:
 
 
 def percent(one: GroupAvailabilityView) -> str:
-    """Return the uptime in percent with two decimals, rounded down, so that only no downtime is 100.00 %."""
+    """Format the uptime as a percentage with two decimals. Rounded down, so 100.00 % means no downtime at all."""
     if one.available is not None and not one.interrupted_s and one.expected_s < HOUR_S:
         return "no downtime yet"  # too early for a figure
     return "-" if one.available is None else f"{round(one.available * 1e6) // 100 / 100:.2f} %"
 
 
 def duration(total_s: float) -> str:
-    """Return a time as text, in the unit that fits."""
+    """Format a duration in a suitable unit."""
     for unit, length_s in (("days", 172_800), ("h", 7200), ("min", 120)):
         if total_s >= length_s:
             return f"{total_s / {'days': 86_400, 'h': 3600, 'min': 60}[unit]:.1f} {unit}"
@@ -41,7 +41,7 @@ def _interruptions(one: InterruptionsView) -> str:
 
 
 def total(one: InterruptionsView) -> str:
-    """Return how long all interruptions with the same cause were together."""
+    """Format the total downtime from one cause."""
     text = duration(one.total_s)
     if one.number > 1:
         text += f" ({counted(one.number, 'time')}, at most {duration(one.longest_s)})"

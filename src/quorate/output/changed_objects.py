@@ -1,4 +1,4 @@
-"""Show how objects of the configuration differ: each object with its former and new values."""
+"""Formats configuration differences: each object with its previous and new values."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def _rows(one: ObjectChange) -> tuple[tuple[str, str, str], ...]:
 
 
 def _value(value: object) -> str:
-    """Return a value in the form in which people read it. A missing value becomes a dash."""
+    """Format a value for display. A missing value becomes a dash."""
     if value is None:
         return "-"
     if isinstance(value, list) and all(isinstance(entry, str) for entry in value):

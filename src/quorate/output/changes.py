@@ -1,4 +1,4 @@
-"""Past changes and incidents as lines."""
+"""Formats past changes and incidents as one-line entries."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MOST_LATEST: Final = 6
 
 
 class ChangeLine(LocalValue):
-    """One past change."""
+    """A one-line entry for a past change."""
 
     at: str
     what: str
@@ -74,7 +74,7 @@ _VERBS: Final = {
 
 
 def _done(record: AuditRecord) -> str:
-    """Return what somebody has done, such as `moved web`."""
+    """Describe an audit record's action, such as `moved web`."""
     verb, name = _VERBS.get(record.verb.replace("-", " "), f"{record.verb}:"), record.object_name or record.kind
     if record.kind == "several":  # such as `group/web`
         name = ", ".join(one.replace("/", " ", 1) for one in name.split(", "))
@@ -84,12 +84,12 @@ def _done(record: AuditRecord) -> str:
 
 
 def change_line(clock: Clock, change: PastChange) -> ChangeLine:
-    """Return one past change as a line."""
+    """Format a past change as a one-line entry."""
     record = change.record
     what = f"{record.author or 'The cluster'} {_done(record)}"
     if record.verb == "join":
         what = f"{record.object_name} joined the cluster"
-    if record.objects:  # several changes that were made as one have a title, such as `Create shop`
+    if record.objects:  # a batch of changes has a title, such as `Create shop`
         what = f"{record.author}: {record.object_name}"
     values = record.detail if record.verb.startswith(("set", "change")) else ""
     more = "; ".join(filter(None, (values, record.reason, change.result)))
@@ -99,7 +99,7 @@ def change_line(clock: Clock, change: PastChange) -> ChangeLine:
 def taken_offline(clock: Clock, changes: PastChanges, group: str) -> str:
     """Return who took a group offline and when, such as `taken offline by ann, 14:02`.
 
-    Return an empty text if the changes do not show that, or if somebody brought the group online later.
+    Return "" if the changes do not show it, or if the group was brought online later.
     """
     for change in changes.changes:
         record = change.record
@@ -113,17 +113,17 @@ def taken_offline(clock: Clock, changes: PastChanges, group: str) -> str:
 
 
 def change_lines(clock: Clock, changes: PastChanges) -> tuple[ChangeLine, ...]:
-    """Return past changes as lines."""
+    """Format past changes as one-line entries."""
     return tuple(change_line(clock, change) for change in changes.changes)
 
 
 def latest_lines(clock: Clock, changes: PastChanges, incidents: tuple[IncidentLine, ...]) -> list[ChangeLine]:
-    """Return the newest changes and incidents together, the newest first."""
+    """Return the latest changes and incidents, merged, newest first."""
     found = [(one.record.at, change_line(clock, one)) for one in changes.changes]
     found += [(one.at, incident_line(clock, one)) for one in incidents[:MOST_LATEST]]
     return [line for _, line in sorted(found, key=lambda pair: pair[0], reverse=True)[:MOST_LATEST]]
 
 
 def incident_line(clock: Clock, one: IncidentLine) -> ChangeLine:
-    """Return an incident as a line."""
+    """Format an incident as a one-line entry."""
     return ChangeLine(clock.when(one.at), headline(one), outcome(one), f"/incidents/{one.id}")

@@ -1,4 +1,4 @@
-"""Turns checks and their results into pages."""
+"""Formats checks and their results."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from quorate.output.times import plain_time
 from quorate.schema.checks import CheckList, CheckView
 
 MOST_NAMES: Final = 5
-"""More nodes with the same result are only counted."""
+"""More nodes with the same result are shown only as a count."""
 
 
 def checks_table(found: CheckList) -> Table:
-    """Return one row for each check and state, with the nodes that are in this state and the error of the first."""
+    """Return one row per check and state, with the nodes in that state and the first one's error."""
     rows = []
     for check in found.checks:
         for state, count in sorted(Counter(one.state for one in check.nodes).items()):

@@ -1,4 +1,4 @@
-"""The summary of the cluster on every page of the console: its state, the three answers, and how old they are.
+"""The cluster summary on every console page: the state, three status indicators, and the data's age.
 
 `quorate top` shows the same.
 """
@@ -18,25 +18,25 @@ from quorate.schema.previews import Forecast, LossView
 
 LATE_S: Final = 3.0
 OLD_S: Final = 10.0
-"""From this age on, a page says that it does not show the present state."""
+"""The age from which a page warns that its data is stale."""
 START_S: Final = 10.0
-"""The owner of a group reports that it starts the group within this time."""
+"""A group's new owner reports within this time that it is starting the group."""
 MOST_DOTS: Final = 9
-"""For more voters, numbers take the place of the dots."""
+"""With more voters, numbers replace the dots."""
 
 
 class Answer(LocalValue):
-    """One line that answers a question: a sign, words, and the page that says more."""
+    """A one-line status indicator: an icon, a text and a link to the details."""
 
     sign: str
     words: str
     link: str = ""
     name: str = ""
-    """The object with which the words begin."""
+    """The name of the object that precedes the text."""
 
 
 class ClusterSummary(LocalValue):
-    """What every page shows."""
+    """The cluster data that every page shows."""
 
     status: ClusterStatus
     me: WhoAmI
@@ -46,12 +46,12 @@ class ClusterSummary(LocalValue):
 
     @property
     def age_s(self) -> float:
-        """Return how old the node's copy of the database is."""
+        """Return the age of the node's cache, in seconds."""
         return self.me.as_of.age_s if self.me.as_of is not None else 0.0
 
     @property
     def elsewhere(self) -> tuple[tuple[str, str], ...]:
-        """Return the name and the host of each other node, for links to its console."""
+        """Return the name and host of each other node, for links to its console."""
         hosts = [urlsplit(endpoint).hostname or "" for endpoint in self.me.endpoints]
         nodes = [(node.name, set(node.addresses.values())) for node in self.status.nodes if node.name != self.me.node]
         found = ((name, next((host for host in hosts if host in own), "")) for name, own in nodes)
@@ -59,26 +59,26 @@ class ClusterSummary(LocalValue):
 
     @property
     def is_old(self) -> bool:
-        """Return True if the node has no majority, so that the page does not show the present state."""
-        # Without a majority, nobody records which voters are lost, but the copy of the database gets old.
+        """Return True if the node has no majority, so the page's data is stale."""
+        # Without a majority, lost voters are not recorded, but the cache ages.
         limit_s = LATE_S if self.me.lease_over else OLD_S
         return self.age_s >= limit_s or len(self.status.store.voters_up) < self.status.store.majority
 
     @property
     def freshness(self) -> str:
-        """Return how old the page is, and which node has answered."""
+        """Describe the age of the page's data, and which node served it."""
         if self.age_s < LATE_S:
             return f"Live from {self.me.node}"
         return f"As of {self.age_s:.0f} s ago, from {self.me.node}"
 
     @property
     def missing(self) -> int:
-        """Return how many groups should be online, but are not."""
+        """Return how many groups should be online but are not."""
         return sum(not is_under_way(group) for group in unserved(self.status))
 
     @property
     def answers(self) -> tuple[Answer, ...]:
-        """Return the three answers in short, and the checks that have failed."""
+        """Return the three status indicators, plus one for failed checks."""
         risks = at_risk(self.forecast), failed_checks(self.status)
         return tuple(filter(None, (served(self.status), *risks, newest(self.incidents, self.clock))))
 
@@ -92,28 +92,28 @@ def summarize(
 
 
 def as_shown(group: GroupView, clock: Clock) -> GroupView:
-    """Return the group as people see it: a new owner that has not reported anything yet is starting the group."""
+    """Return the group for display. If its new owner has not reported yet, it is shown as starting."""
     is_new = group.state == "offline" and group.desired_state == "online" and clock.age_s(group.since) < START_S
     return replace(group, state="starting") if is_new else group
 
 
 def is_served(group: GroupView) -> bool:
-    """Return True if a group is online, or should not be."""
+    """Return True if a group is online, or its desired state is offline."""
     return group.desired_state == "offline" or group.state == "online"
 
 
 def is_under_way(group: GroupView) -> bool:
-    """Return True if a group that is not served will be served soon, if nothing fails."""
+    """Return True if the group is starting or stopping, so it should soon be served again."""
     return group.state in {"starting", "stopping"}
 
 
 def unserved(status: ClusterStatus) -> list[GroupView]:
-    """Return the groups that should be online, but are not."""
+    """Return the groups that should be online but are not."""
     return [group for group in status.groups if not is_served(group)]
 
 
 def served(status: ClusterStatus) -> Answer:
-    """Answer if everything is served."""
+    """Return the indicator for whether all groups are served."""
     if not (missing := unserved(status)):
         for group in status.groups:
             if group.replication is not None and group.replication.commits_wait:
@@ -128,7 +128,7 @@ def served(status: ClusterStatus) -> Answer:
 
 
 def stranded(forecast: Forecast) -> dict[str, list[str]]:
-    """Return the groups that some node's loss would take offline, each with these nodes."""
+    """Map each group without a failover target to the nodes whose loss would take it offline."""
     found: dict[str, list[str]] = {}
     for loss in node_losses(forecast):
         if loss.keeps_majority:
@@ -138,13 +138,13 @@ def stranded(forecast: Forecast) -> dict[str, list[str]]:
 
 
 def endangered(summary: ClusterSummary) -> set[str]:
-    """Return the groups that the loss of some node would stop, also because the majority would be lost."""
+    """Return the groups that one node failure would stop, including by loss of the majority."""
     online = (group.name for group in summary.status.groups if group.state == "online")
     return {*stranded(summary.forecast), *(online if fatal_losses(summary.forecast) else ())}
 
 
 def next_owners(forecast: Forecast) -> dict[str, str]:
-    """Return the node that would take each group after the loss of its owner."""
+    """Return each group's failover target if its owner were lost."""
     return {
         step.group: step.target
         for loss in node_losses(forecast)
@@ -154,7 +154,7 @@ def next_owners(forecast: Forecast) -> dict[str, str]:
 
 
 def node_losses(forecast: Forecast) -> tuple[LossView, ...]:
-    """Return what the loss of each node would do."""
+    """Return the predicted effect of losing each node."""
     return tuple(loss for loss in forecast.losses if loss.kind == "node")
 
 
@@ -164,7 +164,7 @@ def fatal_losses(forecast: Forecast) -> list[str]:
 
 
 def at_risk(forecast: Forecast) -> Answer | None:
-    """Answer what the next loss of a node would cost. Return None if it would cost nothing."""
+    """Return the indicator for the effect of the next node failure, or None if nothing is at risk."""
     if fatal := fatal_losses(forecast):
         return Answer("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster", "/quorum")
     groups = stranded(forecast)
@@ -177,7 +177,7 @@ def at_risk(forecast: Forecast) -> Answer | None:
 
 
 def failed_checks(status: ClusterStatus) -> Answer | None:
-    """Answer which checks have failed on some node. Return None if there are none."""
+    """Return the indicator for checks that fail on some node, or None if there are none."""
     found = [problem.what.partition(": ")[0] for problem in status.problems if problem.code == "check_fails"]
     if not found:
         return None
@@ -185,7 +185,7 @@ def failed_checks(status: ClusterStatus) -> Answer | None:
 
 
 def newest(incidents: tuple[IncidentLine, ...], clock: Clock) -> Answer | None:
-    """Return the last incident in short."""
+    """Return the indicator for the latest incident, or None if there is none."""
     if not incidents:
         return None
     last = incidents[0]

@@ -1,4 +1,4 @@
-"""Show the copies of a group."""
+"""Formats the instances of a cloned group."""
 
 from __future__ import annotations
 
@@ -7,24 +7,24 @@ from quorate.output.page import Section, Table
 from quorate.schema.objects import CopiesView, GroupView
 
 MOST_ROWS = 8
-"""With more nodes than this, those that are alike share a row."""
+"""With more nodes than this, nodes in the same state share a row."""
 
 
 def place_of(group: GroupView) -> str:
-    """Return where a group runs: its owner, both nodes of a move, or the number of nodes with a copy."""
+    """Return where a group runs: its owner, both nodes of a move, or the number of nodes with an instance."""
     if group.copies is not None:
         return group.copies.place if group.desired_state == "online" or group.copies.working else ""
     return f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner
 
 
 def runs_on(group: GroupView, node: str) -> bool:
-    """Return True if the node owns the group, or has a copy of it."""
+    """Return True if the node owns the group or has an instance of it."""
     copies = group.copies.nodes if group.copies is not None else ()
     return group.owner == node or any(one.node == node and one.state != "offline" for one in copies)
 
 
 def copies_section(copies: CopiesView | None) -> tuple[Section, ...]:
-    """Return the table of the copies of a group; nothing for a group without copies."""
+    """Return the table of a cloned group's instances, or nothing if the group is not cloned."""
     if copies is None:
         return ()
     alike: dict[tuple[str, str, str], list[str]] = {}

@@ -1,8 +1,8 @@
-"""Write the dependencies of a group in the language DOT, from which Graphviz draws a picture (decision 0235).
+"""Renders a group's dependencies in DOT, for Graphviz (decision 0235).
 
-Every resource is above the resources that it depends on. Its box shows its state by a word, a colour and a kind of
-frame. If a resource needs several others, the lines pass through *and*; alternatives pass through *or*. A start order
-without a dependency (`starts_after`) is a dotted line.
+Every resource is above its dependencies. Its box shows its state by a word, a color and a border style. Multiple
+dependencies pass through an *and* node, and alternatives through an *or* node. A start order without a dependency
+(`starts_after`) is a dotted edge.
 """
 
 from __future__ import annotations
@@ -27,14 +27,13 @@ _LOOKS: Final[Mapping[ShownResourceState, str]] = {
 }
 _JUNCTION: Final = "shape=ellipse, style=solid, fontsize=11, width=0, height=0, margin=0.03"
 _ESCAPES: Final = str.maketrans({"\\": "\\\\", '"': '\\"', "&": "&amp;"})
-r"""In a label, Graphviz replaces sequences such as `\N` and `&lt;`."""
+r"""Graphviz expands sequences such as `\N` and `&lt;` in a label."""
 
 
 def dependency_graph(found: GroupDependencies, about: str = "") -> str:
-    """Return the dependencies of a group as DOT.
+    """Return a group's dependencies as DOT.
 
-    `about` is the name of a resource. With `about`, the graph has only what is connected to this resource, and
-    emphasises it.
+    If `about` names a resource, the graph highlights it and shows only what is connected to it.
     """
     shown = {one.resource: one for one in found.resources}
     title = f"group {found.group}" if shown else f"group {found.group} has no resources"
@@ -69,7 +68,7 @@ def _connected(members: Mapping[str, DependencyView], about: str) -> dict[str, D
 
 
 def _lines(one: DependencyView, shown: Mapping[str, DependencyView]) -> Iterator[str]:
-    """Yield the lines that begin at a resource. The names of *and* and *or* have several lines, unlike any resource."""
+    """Yield a resource's outgoing edges. Multi-line ids keep *and* and *or* nodes distinct from resources."""
     resource = needs_all = _quoted(one.resource)
     if len(one.parts) > 1:
         needs_all = _quoted(one.resource, "and")
@@ -86,5 +85,5 @@ def _lines(one: DependencyView, shown: Mapping[str, DependencyView]) -> Iterator
 
 
 def _quoted(*lines: str) -> str:
-    """Return a string of DOT that Graphviz shows as exactly these lines."""
+    """Return a quoted DOT string that Graphviz shows as exactly these lines."""
     return '"' + "\\n".join(printable_text(line).translate(_ESCAPES) for line in lines) + '"'

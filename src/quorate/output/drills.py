@@ -1,4 +1,4 @@
-"""Turns drills into a page."""
+"""Formats drills."""
 
 from __future__ import annotations
 

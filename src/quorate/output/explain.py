@@ -1,4 +1,4 @@
-"""Turns explanations of the cluster into pages for people."""
+"""Formats the explanations of groups, nodes and resources."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from quorate.schema.explanations import GroupExplanation, NodeExplanation, Resou
 
 
 def _page(headline: str, *sections: Section) -> Page:
-    """Return a page that begins with the answer. It has no empty section, and no sentence twice."""
+    """Return a page that starts with the headline, without empty sections or repeated sentences."""
     found, told = [Section(sentences=(headline,))], set[str]()
     for section in sections:
         sentences = tuple(one for one in dict.fromkeys(section.sentences) if one not in told)
@@ -28,7 +28,7 @@ def group_page(found: GroupExplanation) -> Page:
     able = [node.why for node in others if node.rank and node.node not in equal]
     if equal and not found.headline.endswith(" equally good."):
         able.insert(0, f"{listed(equal)} {'is' if len(equal) == 1 else 'are'} equally good")
-    if found.copies is not None:  # its table says these sentences
+    if found.copies is not None:  # the instance table already shows these sentences
         told = "; ".join(one.detail for one in found.copies.nodes)
         why, waits = (
             tuple(one for one in both if one not in told) for both in (found.why_not_running, found.waits_for)

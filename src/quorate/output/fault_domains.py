@@ -1,4 +1,4 @@
-"""Turns fault domains into a page."""
+"""Formats fault domains."""
 
 from __future__ import annotations
 

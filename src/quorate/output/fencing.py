@@ -1,4 +1,4 @@
-"""Turns fence devices and their tests into pages."""
+"""Formats fence devices and their tests."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def fence_page(device: FenceDeviceView) -> Page:
 
 
 def fence_test_page(found: FenceTest) -> Page:
-    """Return the page with the results of a test of a fence device."""
+    """Return the page with the results of a fence device test."""
     rows = tuple((check.node or "(device)", check.action, _result(check), check.found) for check in found.checks)
     words = (
         "it reports the state of every plug"

@@ -1,4 +1,4 @@
-"""Turns previews and forecasts into pages."""
+"""Formats previews and forecasts."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.schema.previews import Forecast, LossView, Preview, StepView, Unser
 
 
 def preview_page(found: Preview) -> Page:
-    """Return the page that shows, step by step, what is expected to happen."""
+    """Return the page that lists the predicted steps."""
     outcome = "nothing was changed" if found.has_changes else "no change needed"
     head = [f"preview: {found.of}; {outcome}"]
     if not found.keeps_majority:
@@ -45,7 +45,7 @@ def _further_losses_text(count: int) -> str:
 
 
 def step_sentence(step: StepView) -> str:
-    """Return one expected step, such as the move of a group, as a sentence."""
+    """Describe one predicted step, such as a group's move, in a sentence."""
     why = f": {'; '.join(step.why)}" if step.why else ""
     anyway = " (this happens in any case)" if step.anyway else ""
     away = f"about {seconds(step.away_ms)}" if step.away_ms else ""
@@ -71,7 +71,7 @@ def step_sentence(step: StepView) -> str:
 
 
 def unserved_sentence(one: UnservedView) -> str:
-    """Return the sentence about a group that will not be online after all expected steps."""
+    """Describe a group that will not be online after all predicted steps."""
     why = f": {'; '.join(one.why)}" if one.why else ""
     return f"group {one.group}{' (not online now either)' if one.before else ''}{why}"
 
@@ -109,7 +109,7 @@ def forecast_page(found: Forecast) -> Page:
 
 
 def _group_result(step: StepView) -> str:
-    """Return what will happen to a group, as a few words for a cell of a table."""
+    """Describe what will happen to a group, briefly enough for a table cell."""
     match step.what:
         case "hold":
             return f"{step.group} on hold on {step.target}"

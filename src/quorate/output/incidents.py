@@ -1,4 +1,4 @@
-"""Turns incidents into pages."""
+"""Formats incidents."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ PHASES = ("detect", "fence", "decide", "stop", "start")
 
 
 def headline(found: IncidentLine | IncidentView) -> str:
-    """Return what happened in a few words, such as `node n5 failed`."""
+    """Return a short description of what happened, such as `node n5 failed`."""
     what, _ = _parts(found.sentence)
     before, _, rest = what.partition(" (")
-    return before + rest.rpartition(")")[2]  # the reason in parentheses can be long, and may contain others
+    return before + rest.rpartition(")")[2]  # the reason in parentheses can be long and can nest
 
 
 def outcome(found: IncidentLine | IncidentView) -> str:
-    """Return what became of the groups."""
+    """Return the part of the incident's summary that says what happened to the groups."""
     return _parts(found.sentence)[1]
 
 
 def _parts(sentence: str) -> tuple[str, str]:
-    """Split the sentence of an incident into what happened, and what became of the groups.
+    """Split an incident's summary into the event and the outcome for the groups.
 
-    The reason in parentheses is a text of the resource. It can contain semicolons, and parentheses without a partner.
+    The reason in parentheses comes from the resource. It can contain semicolons and unbalanced parentheses.
     """
     places = [at for at, character in enumerate(sentence) if character == ";"]
     outside = (at for at in places if sentence.count("(", 0, at) <= sentence.count(")", 0, at))

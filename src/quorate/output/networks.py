@@ -1,4 +1,4 @@
-"""Turns networks, network interfaces and paths into pages."""
+"""Formats networks, network interfaces and paths."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def network_table(networks: tuple[NetworkView, ...]) -> Table:
 
 
 def _interfaces(network: NetworkView) -> str:
-    """Return how many interfaces are up, and the names of the other nodes with the states of their interfaces."""
+    """Return how many interfaces are up, and the node and state of each one that is not."""
     others = [f"{interface.node} {interface.state}" for interface in network.interfaces if interface.state != "up"]
     up = len(network.interfaces) - len(others)
     return ", ".join([f"{up} of {len(network.interfaces)} up", *others])

@@ -1,6 +1,6 @@
-"""The parts from which every output for people is made: headings, facts, sentences and tables.
+"""The building blocks of all human-readable output: headings, key-value details, sentences and tables.
 
-`output.views` decides which facts a page contains, and `output.render` turns it into text.
+`output.views` decides what a page contains, and `output.render` turns it into text.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ from quorate.model.shown_text import counted
 
 
 class Table(LocalValue):
-    """A table: rows under the names of their columns. The colour in the column `state` depends on the state."""
+    """Rows under named columns. Cells in the `state` column are colored by state."""
 
     columns: tuple[str, ...]
     rows: tuple[tuple[str, ...], ...]
 
 
 class Section(LocalValue):
-    """A heading (which may be empty), facts with name and value, sentences, and a table."""
+    """An optional heading, key-value details, sentences and a table."""
 
     heading: str = ""
     facts: tuple[tuple[str, str], ...] = ()
@@ -32,5 +32,5 @@ class Page(LocalValue):
 
 
 def rest_of_list(shown: int, total: int, noun: str) -> tuple[Section, ...]:
-    """Return a sentence that says how long the whole list is, if only a part of it is shown."""
+    """Return a sentence with the total length of a list, if only part of it is shown."""
     return (Section(sentences=(f"{shown} of {counted(total, noun)} are shown",)),) if shown < total else ()

@@ -1,4 +1,4 @@
-"""Shows the value of a property."""
+"""Formats and splits property values."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ if TYPE_CHECKING:
 
 
 def value_text(value: PropertyValue) -> str:
-    """Return a value as text for people. If there is no value, return a dash."""
+    """Format a value for display. A missing value becomes a dash."""
     match value:
         case None | "" | []:
             return "-"
         case bool():
             return "yes" if value else "no"
         case list():
-            return ",".join(str(entry).replace(",", "\\,") for entry in value)  # as commands read a list
+            return ",".join(str(entry).replace(",", "\\,") for entry in value)  # the CLI's list syntax
         case _:
             return str(value)
 
 
 def entries_of(text: str) -> list[str]:
-    """Return the entries of a list that somebody has typed, or that `value_text` has shown."""
+    """Split a comma-separated list, as typed by the user or formatted by `value_text`."""
     return [entry.replace("\\,", ",") for entry in re.split(r"(?<!\\),", text)]

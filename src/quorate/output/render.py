@@ -1,10 +1,9 @@
-"""Turns pages into plain text, or into coloured text for a terminal.
+"""Renders pages as plain text, or as colored text for a terminal.
 
-A colour is never the only sign of a state: a word always names the state too. In plain text, columns are aligned with
-spaces, and `rich` is not loaded. So scripts, tests and logs get the same plain text everywhere.
+Color is never the only indication of a state: a word always names it too. Plain text aligns columns with spaces and
+does not import `rich`, so scripts, tests and logs get the same output everywhere.
 
-Names, reasons and the output of programs come from other people. Therefore every text is made safe first
-(`model.shown_text`).
+Names, reasons and program output are untrusted, so all text is sanitized first (`model.shown_text`).
 """
 
 from __future__ import annotations
@@ -44,11 +43,11 @@ def plain_lines(page: Page) -> list[str]:
 
 
 def coloured_text(page: Page, width: int) -> str:
-    """Return a page as coloured text for a terminal that has `width` columns."""
+    """Return a page as colored text for a terminal with `width` columns."""
     from rich.console import Console
 
     text = io.StringIO()
-    # The console gets no environment, because the environment of this process says nothing about the reader's terminal.
+    # Pass an empty environment: this process's environment says nothing about the reader's terminal.
     console = Console(
         file=text, width=width, force_terminal=True, color_system="standard", highlight=False, _environ={}
     )
@@ -76,7 +75,7 @@ def _table_lines(table: Table) -> list[str]:
 
 
 def print_coloured(page: Page, console: Console | None = None) -> None:
-    """Print a page in colour on `console`, or on standard output if there is no `console`."""
+    """Print a page in color to `console`, by default to standard output."""
     from rich import box
     from rich.console import Console
     from rich.markup import escape as escape_markup

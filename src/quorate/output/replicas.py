@@ -1,4 +1,4 @@
-"""Turns the replicas of a group into a part of a page for people."""
+"""Formats the replicas of a group."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from quorate.schema.objects import GroupView, ReplicationView, ReplicaView
 
 
 def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
-    """Return the section about the replicas; nothing if the group has none."""
+    """Return the section on the replicas, or nothing if the group has none."""
     if found is None:
         return ()
     rows = tuple((one.node, readable(one.role), lag_text(one), notes_of(one)) for one in found.replicas)
@@ -23,7 +23,7 @@ def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
 
 
 def replicas_summary(groups: tuple[GroupView, ...], title: str) -> tuple[Section, ...]:
-    """Return a section with one row for each group that has replicas; nothing if no group has any."""
+    """Return a section with one row per replicated group, or nothing if there are none."""
     rows = tuple(
         (group.name, ", ".join(map(_in_short, group.replication.replicas)), backups_text(group.replication.backups))
         for group in groups
@@ -34,7 +34,7 @@ def replicas_summary(groups: tuple[GroupView, ...], title: str) -> tuple[Section
 
 
 def backups_text(times: BackupTimes | None) -> str:
-    """Return the ages of the last backup and of the last verification."""
+    """Return the ages of the last backup and the last verification."""
     if times is None:
         return ""
     now_s = datetime.now(UTC).timestamp()
@@ -48,11 +48,11 @@ def _in_short(replica: ReplicaView) -> str:
 
 
 def lag_text(replica: ReplicaView) -> str:
-    """Return how far a replica is behind, such as `12 MiB, 3 s`. Return an empty text if that is not known."""
+    """Return a replica's lag, such as `12 MiB, 3 s`, or "" if it is unknown."""
     return replica.lag.text if replica.lag is not None else ""
 
 
 def notes_of(replica: ReplicaView) -> str:
-    """Return the reason of a stall, the progress of a copy, and what waits for a restart."""
+    """Return the reason for a stall, the progress of a resync, and the settings that need a restart."""
     pending = f"needs a restart for {listed(replica.pending)}" if replica.pending else ""
     return "; ".join(filter(None, (replica.detail, pending)))

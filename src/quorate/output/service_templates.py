@@ -1,4 +1,4 @@
-"""The templates of `quorate add` and of the console's assistant: their questions, and the changes that they lead to."""
+"""The templates of `quorate add` and the console's wizard: their questions, and the resulting changes."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from quorate.schema.resources import NewResource
 
 Answers = Mapping[str, str]
 NODE: Final = "node:"
-"""The beginning of the name of the field that says what a node is for this service."""
+"""Name prefix of the fields that hold each node's role for the service."""
 
 
 class Question(LocalValue):
-    """One question of the assistant. Problems with the property of the same name appear beside it."""
+    """One question of the wizard. Problems with the property of the same name appear next to it."""
 
     name: str
     words: str
@@ -31,21 +31,21 @@ class Question(LocalValue):
     values: tuple[tuple[str, str], ...] = ()
     is_optional: bool = False
     option: str = ""
-    """The option of `quorate add` that gives the answer. Without one, the command takes `NAME=VALUE`."""
+    """The `quorate add` option that supplies the answer. Without one, the command takes `NAME=VALUE`."""
     is_secret: bool = False
     is_routing: bool = False
-    """True for the questions about clouds and routed networks, which most people do not need."""
+    """True for questions about clouds and routed networks, which most users do not need."""
 
 
 class Template(LocalValue):
-    """One kind of service. `quorate add` has an option with the name `key`."""
+    """One kind of service. `quorate add` has an option named `key`."""
 
     key: str
     title: str
     words: str
     questions: tuple[Question, ...]
     resources: Callable[[Answers], tuple[NewResource, ...]]
-    """Return the resources of the group, each after those that it depends on."""
+    """Returns the group's resources in dependency order."""
 
 
 SERVER: Final = "server"
@@ -86,9 +86,9 @@ _ROUTING: Final = tuple(
     )
 )
 REPLICATED: Final = "replicated-disk"
-"""The name of the resource below the file system `disk`, if the nodes have no shared disk."""
+"""The name of the replicated disk under the file system `disk`, if the nodes have no shared disk."""
 CLOUD: Final = "cloud"
-"""The name of the resource that tells the cloud where the address is."""
+"""The name of the resource that tells the cloud provider where the virtual IP is."""
 _HEALTH: Final = Question(
     "health_check",
     "Health check",
@@ -132,7 +132,7 @@ _DISK: Final = (
 def _resource(
     answers: Answers, name: str, kind: str, needs: tuple[NewResource, ...], properties: Mapping[str, PropertyValue]
 ) -> NewResource:
-    """Return a resource of the service. It depends on the resources `needs`."""
+    """Return a resource of the service that depends on the resources `needs`."""
     return NewResource(
         name=name,
         group=answers.get("name", ""),
@@ -149,7 +149,7 @@ def _given(answers: Answers, *names: str) -> dict[str, PropertyValue]:
 
 
 def _address(answers: Answers, needs: tuple[NewResource, ...] = ()) -> tuple[NewResource, ...]:
-    """Return the address of the service, or nothing if it has none."""
+    """Return the service's virtual IP resource, or nothing if it has none."""
     address, _, prefix = answers.get("address", "").strip().partition("/")
     bits = int(prefix) if prefix.isascii() and prefix.isdigit() else prefix
     way = answers.get("way") or ("routed" if answers.get("provider") or answers.get("probe_port") else "")
@@ -177,7 +177,7 @@ def _directors(answers: Answers, service: tuple[NewResource, ...]) -> tuple[NewR
 
 
 def _with_routing(template: Template) -> Template:
-    """Return a template that also asks how traffic reaches its address, if it has one."""
+    """Add the questions on how traffic reaches the virtual IP, if the template has one."""
     if all(one.name != "address" for one in template.questions):
         return template
 
@@ -189,7 +189,7 @@ def _with_routing(template: Template) -> Template:
 
 
 def _with_copies(template: Template) -> Template:
-    """Return a template that can also run its server on several nodes, if the server has no data of its own."""
+    """Add the option to run the server as a cloned group, if the server is stateless."""
     if template.key not in {"unit", "program", "agent", "container"}:
         return template
 
@@ -197,7 +197,7 @@ def _with_copies(template: Template) -> Template:
         found = template.resources(answers)
         if not _has_copies(answers):
             return found
-        # The address and what directs traffic to it exist once. So they are a group of their own.
+        # The virtual IP and the resources that direct traffic to it are not cloned, so they get their own group.
         front, inner = address_group(answers), {SERVER, "disk"}
         return tuple(
             replace(
@@ -220,12 +220,12 @@ def _has_copies(answers: Answers) -> bool:
 
 
 def address_group(answers: Answers) -> str:
-    """Return the name of the group that has the address of the service."""
+    """Return the name of the group that holds the service's virtual IP."""
     return answers.get("name", "") + ("-address" if _has_copies(answers) else "")
 
 
 def group_settings(answers: Answers, resources: tuple[NewResource, ...]) -> dict[str, dict[str, PropertyValue]]:
-    """Return the groups of a service, each with its properties besides the preferred owners."""
+    """Return the groups of a service, each with its properties except the preferred owners."""
     name = answers.get("name", "")
     if not _has_copies(answers) or _COPIES not in template_of(answers).questions:
         return {name: {}}
@@ -235,7 +235,7 @@ def group_settings(answers: Answers, resources: tuple[NewResource, ...]) -> dict
 
 
 def _disk(answers: Answers) -> tuple[NewResource, ...]:
-    """Return the file system of the service after the replicated disk below it, or nothing if it has none."""
+    """Return the service's replicated disk, if any, and its file system. Return nothing without a disk."""
     values = _given(answers, "device", "mount_point", "file_system")
     if not answers.get("device") or not answers.get("replicated"):
         return (_resource(answers, "disk", "file_system", (), values),) if answers.get("device") else ()
@@ -248,7 +248,7 @@ def _disk(answers: Answers) -> tuple[NewResource, ...]:
 
 
 def _server(answers: Answers, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
-    """Return disk, address and server, in the order in which they start."""
+    """Return the disk, virtual IP and server, in start order."""
     first = (*_disk(answers), *_address(answers))
     return (*first, _resource(answers, SERVER, kind, first, properties))
 
@@ -270,7 +270,7 @@ def _virtual_machine(answers: Answers) -> tuple[NewResource, ...]:
 
 
 def _share(answers: Answers, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
-    """The address starts last, so that clients wait instead of getting errors."""
+    """The virtual IP starts last, so that clients wait instead of getting errors."""
     disk = _disk(answers)
     server = _resource(answers, SERVER, kind, disk, {**_given(answers, "folder"), **properties})
     return (*disk, server, *_address(answers, (server,)))
@@ -286,7 +286,7 @@ def _smb_share(answers: Answers) -> tuple[NewResource, ...]:
 
 
 def _redis(answers: Answers) -> tuple[NewResource, ...]:
-    """Redis acknowledges a change before a replica has it, so a failover must be allowed to lose some."""
+    """Redis acknowledges a write before a replica has it, so a failover must be allowed to lose writes."""
     *first, server = _server(answers, "redis", _given(answers, "password"))
     return (*first, replace(server, common={**server.common, "acceptable_loss": "any"}))
 
@@ -295,12 +295,12 @@ def _parameter_words(answers: Answers) -> list[str]:
     text = answers.get("parameters", "")
     try:
         return shlex.split(text)
-    except ValueError:  # somebody is still typing a quoted value
+    except ValueError:  # the user is still typing a quoted value
         return text.split()
 
 
 def answer_problems(template: Template, answers: Answers) -> tuple[Problem, ...]:
-    """Return what is wrong with the answers, as far as the cluster cannot say it: missing and unreadable ones."""
+    """Return the problems that the cluster cannot detect: missing and malformed answers."""
     missing = [
         error("answer_missing", where=one.name)
         for one in template.questions
@@ -441,7 +441,7 @@ def template_of(answers: Answers) -> Template:
 
 
 def resources_of(answers: Answers) -> tuple[NewResource, ...]:
-    """Return the resources of the chosen template. Answers to the questions of another template do not count."""
+    """Return the resources of the chosen template. Answers for other templates are ignored."""
     template = template_of(answers)
     asked = {one.name for one in template.questions}
     return template.resources({key: value for key, value in answers.items() if key in asked or key.startswith(NODE)})
@@ -453,7 +453,7 @@ def _possible_owners(answers: Answers) -> tuple[str, ...]:
 
 
 def _nodes(answers: Answers) -> tuple[str, ...]:
-    """Return the nodes that the answers name, and do not exclude."""
+    """Return the nodes that the answers name and do not exclude."""
     return tuple(key.removeprefix(NODE) for key, value in answers.items() if key.startswith(NODE) and value != "never")
 
 
@@ -462,7 +462,7 @@ def _preferred(answers: Answers) -> tuple[str, ...]:
 
 
 def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[ChangeRequest, ...]:
-    """Return the changes that make a service with these resources."""
+    """Return the changes that create a service with these resources."""
     groups = [
         NewGroup(name=name, preferred_owners=_preferred(answers), properties=settings)
         for name, settings in group_settings(answers, resources).items()
@@ -477,7 +477,7 @@ def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[Ch
 
 
 def command_of(answers: Answers) -> str:
-    """Return the command that does the same. It names a file in the place of each secret."""
+    """Return the equivalent CLI command, with a file name in place of each secret."""
     name, template = answers.get("name", ""), template_of(answers)
     words = ["quorate", "add", name] if resources_of(answers) else ["quorate", "group", "create", name]
     if not any(one.option == f"--{template.key}" for one in template.questions) and words[1] == "add":
@@ -500,8 +500,8 @@ def command_of(answers: Answers) -> str:
 
 
 def file_of(answers: Answers) -> str:
-    """Return a configuration file for `quorate apply` that makes the same service."""
-    from quorate.wire.configuration_file import write_file  # its library costs memory, and only the assistant needs it
+    """Return a configuration file for `quorate apply` that creates the same service."""
+    from quorate.wire.configuration_file import write_file  # its library costs memory, and only the wizard needs it
 
     secrets = {one.name for one in template_of(answers).questions if one.is_secret}
     resources, preferred = resources_of(answers), _preferred(answers)

@@ -1,4 +1,4 @@
-"""The sign and the words for each state of a group, resource or node."""
+"""The badge (icon and label) for each state of a group, resource or node."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from quorate.model.shown_text import readable
 from quorate.schema.objects import DesiredState, NodeView
 
 Sign = tuple[str, str]
-"""The name of a sign, and the words that say the same."""
+"""An icon's name, and the label that says the same."""
 
 
 def sign_of_group(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_old: bool = False) -> Sign:
-    """Return the sign of a group's state. `at_risk` is True if the loss of some node would take it offline."""
-    if is_old and state != "suspended":  # a node knows that without the database
+    """Return the badge for a group's state. `at_risk` means that one node failure would take it offline."""
+    if is_old and state != "suspended":  # a node knows this state without the store
         return "old", f"was {readable(state)}"
     match state:
         case "online":
@@ -34,7 +34,7 @@ def sign_of_group(state: GroupState, desired: DesiredState, *, at_risk: bool = F
 
 
 def sign_of_resource(state: ShownResourceState, desired: DesiredState) -> Sign:
-    """Return the sign of a resource's state."""
+    """Return the badge for a resource's state."""
     match state:
         case "online":
             return "on", "online"
@@ -53,7 +53,7 @@ def sign_of_resource(state: ShownResourceState, desired: DesiredState) -> Sign:
 
 
 def sign_of_node(node: NodeView) -> Sign:
-    """Return the sign of a node's state."""
+    """Return the badge for a node's state."""
     match node.state:
         case "up":
             return ("risk", "not heard by others") if node.suspected else ("on", "up")

@@ -1,4 +1,4 @@
-"""Turns the status of the cluster into its first line, and into the facts at its end."""
+"""Formats the headline and the closing details of the cluster status."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from quorate.schema.objects import ClusterStatus, HeartbeatIntervalsView, StoreV
 
 
 def is_outdated(status: ClusterStatus) -> bool:
-    """Return True if the node that answers has had no news from the database for a while."""
+    """Return True if the responding node's cache has not been updated for a while."""
     return status.as_of.age_s >= LATE_S
 
 
 def status_headline(status: ClusterStatus) -> str:
-    """Return the state of the cluster in one line. A node without the database does not claim to know it."""
+    """Return the cluster's state in one line. A node that cannot reach the store does not claim to know it."""
     errors = sum(one.severity is Severity.ERROR for one in status.problems)
     counts = (("error", errors), ("warning", len(status.problems) - errors))
     problems = listed([counted(number, kind) for kind, number in counts if number] or ["no problems"])
@@ -29,7 +29,7 @@ def status_headline(status: ClusterStatus) -> str:
 
 
 def cluster_facts(status: ClusterStatus) -> tuple[tuple[str, str], ...]:
-    """Return the votes, timings and other facts about the whole cluster."""
+    """Return the votes, timings and other details of the whole cluster."""
     bound = f"{status.takeover_bound_s * 1000:.0f} ms, plus the start of the resources (profile {status.profile})"
     seen, last = status.as_of, status.backup
     return (
@@ -58,7 +58,7 @@ def _votes(store: StoreView) -> str:
 
 
 def _heartbeat_facts(heartbeat_intervals: tuple[HeartbeatIntervalsView, ...]) -> tuple[tuple[str, str], ...]:
-    """Return the heartbeat intervals: one line if all nodes are equally near, or one line for each distance."""
+    """Return the heartbeat intervals: one line if all nodes are equally near, otherwise one per distance."""
     used = [pace for pace in heartbeat_intervals if pace.pairs] or [heartbeat_intervals[0]]
     return tuple(
         (

@@ -1,4 +1,4 @@
-"""Write times as people say them, in the time zone of the cluster."""
+"""Formats times for display, in the cluster's time zone."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ WEEK_DAYS: Final = 7
 
 
 class Clock:
-    """The present time in the time zone of the cluster. An unknown zone counts as that of this machine."""
+    """The current time in the cluster's time zone. An unknown zone falls back to this machine's."""
 
     def __init__(self, now: dt.datetime, time_zone: str) -> None:
         import zoneinfo  # most commands show no local time
@@ -25,11 +25,11 @@ class Clock:
         self.now = now.astimezone(self._zone)
 
     def date_and_time(self) -> str:
-        """Return the present day and time, such as Thursday 17 December, 03:04."""
+        """Return the current day and time, such as Thursday 17 December, 03:04."""
         return f"{self.now:%A} {self.now.day} {self.now:%B, %H:%M}"
 
     def when(self, at: str) -> str:
-        """Return a time: today's as 02:05, that of the last days as Tue 22:41, an older one as 21 Nov."""
+        """Format a timestamp: today's as 02:05, the last week's as Tue 22:41, an older one as 21 Nov."""
         found = self._read(at)
         if found is None:
             return at
@@ -41,7 +41,7 @@ class Clock:
         return f"{found.day} {found:%b}" if found.year == self.now.year else f"{found.day} {found:%b %Y}"
 
     def ago(self, at: str) -> str:
-        """Return how long ago a time was, such as 59 minutes ago."""
+        """Format a timestamp relative to now, such as 59 minutes ago."""
         found = self._read(at)
         if found is None:
             return at
@@ -52,7 +52,7 @@ class Clock:
         return "just now"
 
     def age_s(self, at: str) -> float:
-        """Return how many seconds ago a time was. A text that is no time counts as very long ago."""
+        """Return a timestamp's age in seconds, or infinity if it cannot be parsed."""
         found = self._read(at)
         return (self.now - found).total_seconds() if found is not None else math.inf
 
@@ -64,10 +64,10 @@ class Clock:
 
 
 def month_name(month: str) -> str:
-    """Return a month of an answer, such as 2026-12, as people write it: December 2026."""
+    """Format an API month, such as 2026-12, as December 2026."""
     return f"{dt.date.fromisoformat(f'{month}-01'):%B %Y}"
 
 
 def plain_time(at: str) -> str:
-    """Return a time of an answer, such as 2026-12-21T03:19:55Z, as people write it. The time stays in UTC."""
+    """Format an API timestamp, such as 2026-12-21T03:19:55Z, for display. It stays in UTC."""
     return at[:19].replace("T", " ")

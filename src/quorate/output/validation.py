@@ -1,4 +1,4 @@
-"""Turns the report of a validation into a page."""
+"""Formats a validation report."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Turns the views of the API into pages."""
+"""Converts the API's views into pages."""
 
 from __future__ import annotations
 
@@ -58,11 +58,11 @@ V = TypeVar("V", bound=Value)
 
 
 class NoPage(TypeError):
-    """Raised if this module cannot turn a view of this type into a page."""
+    """Raised if there is no page format for this type of view."""
 
 
 def page_of(value: Value) -> Page:
-    """Return the page of a view. Raise NoPage."""
+    """Return the page for a view. Raise NoPage if its type has none."""
     if type(value) not in _PAGES:
         raise NoPage(type(value).__name__)
     return _PAGES[type(value)](value)
@@ -273,7 +273,7 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
         return place_of(group) or "-"
 
     def differing(group: GroupView) -> str:
-        """Return the resources whose state the group's state does not tell."""
+        """Return the resources whose state the group's state does not imply."""
         told = {"on_hold": "offline", "failed": "online"}.get(group.state, group.state)  # name what has failed
         return ", ".join(f"{r.name} {readable(r.state)}" for r in group.resources if r.state != told)
 
@@ -412,7 +412,6 @@ def _quorum(found: QuorumView) -> Page:
 
 
 def _sets(sets: tuple[GroupSetView, ...]) -> Table:
-    """Return a table with one row for each group set."""
     return Table(
         ("set", "ready", "groups", "ready when", "waits for", "description"),
         tuple(
@@ -438,7 +437,7 @@ def _set_ready_condition(one: GroupSetView) -> str:
 
 
 def _entry(kind: type[V], page: Callable[[V], Page]) -> dict[type[Value], Callable[[Any], Page]]:
-    """Let mypy check that the function takes this type of view."""
+    """Let mypy check that the function accepts this type of view."""
     return {kind: page}
 
 

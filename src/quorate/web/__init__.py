@@ -1,5 +1,5 @@
-"""The web console: pages that show a cluster and change it.
+"""The web console: pages that show and change a cluster.
 
-The console is a process of its own. It has no rights: it sends the session of each person to the service of its node,
-and the service checks it with every request. The pages are made on the server, and work without a script.
+The console is a separate, unprivileged process. It forwards each user's session token to its node's daemon, which
+checks it on every request. Pages are rendered on the server and work without JavaScript.
 """

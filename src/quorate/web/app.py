@@ -1,7 +1,7 @@
-"""The pages of the console, and who may see them.
+"""The console's routes and their access control.
 
-Each request carries the session of its person in a cookie. A request that changes something must also contain a text
-that only the console's own pages know, and must come from such a page.
+Each request carries the user's session in a cookie. A request that changes something must also carry the CSRF token and
+come from the same origin.
 """
 
 from __future__ import annotations
@@ -67,9 +67,9 @@ DialogPage = Callable[[Request, str, dict[str, str]], Awaitable[Response]]
 
 
 class Console:
-    """The pages, with the service that answers them.
+    """The console application, backed by this node's daemon.
 
-    `wait_s` is the longest time that a change may take before the next page appears.
+    `wait_s` is how long to wait for a change before showing the next page.
     """
 
     def __init__(self, service: Service, wait_s: float = WAIT_S) -> None:
@@ -86,7 +86,7 @@ class Console:
         self._setup = SetupPages(service, self._screen, self._changing)
 
     def app(self) -> Starlette:
-        """Return the application."""
+        """Return the Starlette application."""
         static, changing = StaticFiles(directory=Path(__file__).parent / "static"), self._changing
         health, setup = self._health, self._setup
         return Starlette(
@@ -153,7 +153,7 @@ class Console:
         )
 
     def _dialog(self, path: str, answer: DialogPage) -> tuple[Route, Route]:
-        """Return the routes of a dialog. GET only shows it, and POST can make its change."""
+        """Return the routes of a dialog. GET only shows it, and POST can commit its change."""
 
         async def show(request: Request, session: str) -> Response:
             return await answer(request, session, dict(request.query_params) | {"do": "look"})
@@ -167,14 +167,14 @@ class Console:
         )
 
     async def stop(self) -> None:
-        """Stop following the events of the cluster."""
+        """Cancel background tasks and stop following cluster events."""
         self._now.close()
         self._views.close()
         self._results.close()
         await self._live.stop()
 
     def _page(self, page: Page, *, changes: bool = False) -> Callable[[Request], Awaitable[Response]]:
-        """Return the endpoint of a page. People without a session are asked to sign in."""
+        """Return the endpoint of a page. Users without a session are asked to sign in."""
 
         async def endpoint(request: Request) -> Response:
             session = session_of(request)
@@ -210,7 +210,7 @@ class Console:
         return self._screen.show("overview.html", session, summary, "overview", content=content, troubles=troubles)
 
     async def _trouble(self, session: str, summary: ClusterSummary, group: GroupView) -> Trouble | None:
-        """Return the box of a group for the overview, or None if the group was deleted meanwhile."""
+        """Return a group's problem panel for the overview, or None if the group has been deleted."""
         path = f"/v1/groups/{quote(group.name)}/explanation"
         try:
             found = await self._service.read(session, path, GroupExplanation)
@@ -227,7 +227,7 @@ class Console:
         return self._screen.show("groups.html", session, summary, "groups", content=content, links=links)
 
     async def _group(self, request: Request, session: str) -> Response:
-        name = request.path_params["name"].partition("@")[0]  # the page of a group shows its copies
+        name = request.path_params["name"].partition("@")[0]  # a group's page also shows its instances
         path = f"/v1/groups/{quote(name)}"
         summary, group, found, dependencies, changes, incidents = await asyncio.gather(
             self._screen.summary(session),
@@ -313,7 +313,7 @@ class Console:
         summary = await self._screen.summary(session)
         reading = self._service.read(session, "/v1/history", PastChanges, limit=str(MOST_ROWS + 1), **query)
         changes = await (or_no_changes(reading) if summary.is_old else reading)  # without a majority, the page says so
-        page = changes.changes[:MOST_ROWS]  # one more change says that another page follows
+        page = changes.changes[:MOST_ROWS]  # the extra change shows that there is a next page
         last = str(page[-1].revision) if len(changes.changes) > MOST_ROWS else ""
         return self._screen.show(
             "changes.html",

@@ -1,7 +1,7 @@
-"""Limit how long the service works for the console.
+"""Limits how much of the daemon's time the console may use.
 
-Some views of a large cluster take the service half a second or more. So in a large cluster that changes all the time,
-the pages show a state that is some seconds old. Single changes show at once.
+Some views of a large cluster take the daemon half a second or more. So if a large cluster changes constantly, pages lag
+by a few seconds. Isolated changes appear immediately.
 """
 
 from __future__ import annotations
@@ -10,31 +10,31 @@ import asyncio
 from typing import Final
 
 SHARE: Final = 0.02
-"""The largest part of the time in which the service works on one view in the long run."""
+"""Maximum sustained fraction of the daemon's time for one view."""
 SHARES: Final = {"/v1/forecast": 0.1}
-"""The same for views that a worker process makes. Their time includes its start."""
+"""The fractions for views that a worker process computes. Their time includes the worker's startup."""
 MOST_S: Final = 5.0
-"""A request that took longer has waited for something, such as a majority. The service did not work all this time."""
+"""Cap on the time charged for one request. A slower one was waiting, e.g. for a majority, not working."""
 BURST_S: Final = 30.0
-"""So much of the time in which a view should not be asked for can be used in advance."""
+"""Burst allowance: how much waiting time a view may owe before it is throttled."""
 Key = tuple[str, ...]
-"""The path of a view and its parameters."""
+"""A view's path and query parameters."""
 
 
 class Budgets:
-    """Remembers how long the service has worked on each view."""
+    """Tracks the daemon time spent on each view."""
 
     def __init__(self) -> None:
         self._paid_until_s: dict[Key, float] = {}
-        """For each view, the time until which the service should do nothing more for it."""
+        """Per view, the time until which its budget is used up."""
 
     def add(self, key: Key, began_s: float, ended_s: float) -> None:
-        """Remember that the service has worked on a view between these times of the event loop."""
+        """Charge a view for the daemon's work between these two event loop times."""
         self._paid_until_s[key] = max(began_s, self._paid_until_s.get(key, 0.0)) + min(
             ended_s - began_s, MOST_S
         ) / SHARES.get(key[0], SHARE)
 
     def wait_s(self, *key: str) -> float:
-        """Return how long it takes until the view may be asked for again."""
+        """Return the seconds until the view may be requested again."""
         now_s = asyncio.get_running_loop().time()
         return max(self._paid_until_s.get(key, 0.0) - BURST_S - now_s, 0.0)

@@ -1,4 +1,4 @@
-"""The pages on which people change something. Each shows a dialog with the effects first."""
+"""The pages that change something. Each first shows a dialog with a preview of the effects."""
 
 from __future__ import annotations
 
@@ -32,17 +32,17 @@ from quorate.web.service import NotDone, Service
 from quorate.web.wizards import Wizards
 
 SEVERAL: Final = "several"
-"""Takes the place of the name of a setting in the path of the dialog that has all settings."""
+"""Stands in for the setting's name in the path of the dialog that edits all settings."""
 
 
 class Changing:
-    """The pages that change something."""
+    """Handlers of the pages that change something."""
 
     def __init__(self, service: Service, screen: Screen, dialogs: Dialogs, wizards: Wizards) -> None:
         self._service, self._screen, self._dialogs, self._wizards = service, screen, dialogs, wizards
 
     async def change_setting(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the effects of new values of one setting or of all settings, or set them."""
+        """Preview or apply new values for one setting or for all settings."""
         summary, (kind, name, found) = await asyncio.gather(
             self._screen.summary(session), self.properties(request, session)
         )
@@ -54,7 +54,7 @@ class Changing:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def revert(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the effects of reverting a past change, or revert it."""
+        """Preview or apply the revert of a past change."""
         path = f"/v1/history/{quote(request.path_params['id'])}"
         summary, past = await asyncio.gather(
             self._screen.summary(session), self._service.read(session, path, PastChangeView)
@@ -62,9 +62,9 @@ class Changing:
         return await self._dialogs.answer(session, summary, revert_dialog(request.url.path, past, form), form)
 
     async def act_on_several(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the effects of an action on several groups, or carry it out."""
+        """Preview or run an action on several groups."""
         summary = await self._screen.summary(session)
-        selected = request.query_params.getlist("group")  # the list of groups names each one separately
+        selected = request.query_params.getlist("group")  # the group list sends one parameter per group
         form = {**form, "group": ",".join(selected) or form.get("group", "")}
         dialog = several_dialog(request.url.path, request.path_params["verb"], summary, form)
         if dialog is None:
@@ -72,7 +72,7 @@ class Changing:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def add_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the effects of a new resource in a group, or create it."""
+        """Preview or create a new resource in a group."""
         summary, types = await asyncio.gather(
             self._screen.summary(session), self._service.read(session, "/v1/resource-types", TypeList)
         )
@@ -81,7 +81,7 @@ class Changing:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def change_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the effects of new settings of a resource, or set them."""
+        """Preview or apply new settings of a resource."""
         name = request.path_params["name"]
         summary, resource, common = await asyncio.gather(
             self._screen.summary(session),
@@ -93,7 +93,7 @@ class Changing:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def _type(self, session: str, name: str) -> TypeView | None:
-        """Return a resource type. Return None if there is no such type here; the dialog then says what is wrong."""
+        """Return a resource type, or None if this node does not have it. The dialog then reports the error."""
         if not name:
             return None
         with contextlib.suppress(NotDone):
@@ -101,19 +101,19 @@ class Changing:
         return None
 
     async def end_session(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show what the end of somebody's session does, or end it."""
+        """Preview or end a user's session."""
         return await self._end(
             request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "sign-out"), "/users"
         )
 
     async def revoke_token(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show what it does to revoke a join token, or revoke it."""
+        """Preview or revoke a join token."""
         return await self._end(
             request, session, form, "Revoke token {}", "POST", ("tokens", "revoke"), ("token", "revoke")
         )
 
     async def begin_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show what a drill would do, or begin it."""
+        """Preview or start a drill."""
         summary = await self._screen.summary(session)
         dialog = drill_dialog(request.url.path, request.path_params["kind"], summary, form)
         if dialog is None:
@@ -121,18 +121,18 @@ class Changing:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def stop_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show what it does to stop a drill, or stop it."""
+        """Preview or stop a drill."""
         return await self._end(
             request, session, form, "Stop drill {}", "POST", ("drills", "stop"), ("drill", "stop"), "/drills"
         )
 
     async def add_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the dialog for a new receiver of alerts, or create the receiver."""
+        """Show the dialog for a new alert receiver, or create it."""
         dialog = new_receiver_dialog(request.url.path, form)
         return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
 
     async def change_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the dialog that changes a receiver of alerts, or change the receiver."""
+        """Show the dialog for changing an alert receiver, or apply the change."""
         path = f"/v1/alert-receivers/{quote(request.path_params['id'], safe='')}"
         summary, receiver = await asyncio.gather(
             self._screen.summary(session), self._service.read(session, path, AlertReceiverView)
@@ -142,12 +142,12 @@ class Changing:
         )
 
     async def delete_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show what it does to delete a receiver of alerts, or delete it."""
+        """Preview or delete an alert receiver."""
         words, path = ("alert", "delete"), ("alert-receivers",)
         return await self._end(request, session, form, "Delete receiver {}", "DELETE", path, words, "/alerts")
 
     async def set_password(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the dialog that adds a user or changes one, or do that."""
+        """Show the dialog for adding or changing a user, or apply it."""
         name, role = request.path_params.get("id", ""), "viewer"
         if name:
             users = (await self._service.read(session, "/v1/users", UserList)).users
@@ -156,26 +156,26 @@ class Changing:
         return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
 
     async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show what it does to take the access of a user away, or do that."""
+        """Preview or revoke a user's access."""
         path, words = ("users", "revoke"), ("user", "revoke")
         return await self._end(request, session, form, "Revoke the access of {}", "POST", path, words, "/users")
 
     async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the dialog that adds a fence device or changes one, or do that."""
+        """Show the dialog for adding or changing a fence device, or apply it."""
         summary, name = await self._screen.summary(session), quote(request.path_params.get("id", ""), safe="")
         present = await self._service.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
         dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), present, form)
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show what it does to delete a fence device, or delete it."""
+        """Preview or delete a fence device."""
         words = ("fence", "delete")
         return await self._end(
             request, session, form, "Delete fence device {}", "DELETE", ("fence",), words, "/fencing"
         )
 
     async def act_on_cluster(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the effects of an action on the whole cluster, or carry it out."""
+        """Preview or run an action on the whole cluster."""
         dialog = cluster_dialog(request.url.path, request.path_params["verb"])
         if dialog is None:
             return self.unknown_page(request)
@@ -207,23 +207,23 @@ class Changing:
         return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
 
     async def make_service(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the assistant that makes a service highly available."""
+        """Show the wizard that makes a service highly available."""
         del request
         return await self._wizards.make_service(session, await self._screen.summary(session), form)
 
     async def make_quorum(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the assistant that sets the quorum."""
+        """Show the quorum wizard."""
         summary, choice = await self._screen.summary(session), request.path_params.get("choice", "")
         answer = await self._wizards.choose_quorum(session, summary, request.url.path, choice, form)
         return answer or self.unknown_page(request)
 
     async def add_node(self, request: Request, session: str) -> Response:
-        """Show how a node joins."""
+        """Show how to join a node."""
         summary = await self._screen.summary(session)
         return await self._wizards.add_node(session, summary, wants_token=request.method == "POST")
 
     async def act(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the effects of an action on an object, or carry it out."""
+        """Preview or run an action on an object."""
         given, summary = request.path_params, await self._screen.summary(session)
         dialog = act_dialog(request.url.path, given["kind"], given["name"], given["verb"], summary, form)
         if dialog is None:
@@ -231,7 +231,7 @@ class Changing:
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def note(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show an incident, or add a note to it. If the note is refused, the page keeps its text."""
+        """Show an incident, or add a note to it. If the note is rejected, the page keeps its text."""
         path, problems = f"/v1/incidents/{quote(request.path_params['id'])}", tuple[Problem, ...]()
         text = form.get("text", "").replace("\r\n", "\n")
         if form.get("do") == "it":
@@ -251,17 +251,17 @@ class Changing:
         )
 
     async def properties(self, request: Request, session: str) -> tuple[str, str, tuple[PropertyView, ...]]:
-        """Return the kind, the name and the properties of the object that a request is about."""
+        """Return the kind, name and properties of the object in the request's path."""
         kind, name = request.path_params.get("kind", "cluster"), request.path_params.get("name", "")
         name = "" if kind == "cluster" else name
         return kind, name, await self.settings_of(session, kind, name)
 
     async def settings_of(self, session: str, kind: str, name: str) -> tuple[PropertyView, ...]:
-        """Return the properties of an object. The cluster has no name here."""
+        """Return an object's properties. For the cluster, `name` is empty."""
         query = {"kind": kind} | ({"object": name} if name else {})
         found = await self._service.read(session, "/v1/properties", PropertyList, **query)
         return found.objects[0].properties
 
     def unknown_page(self, request: Request) -> Response:
-        """Say that there is no such page."""
+        """Return the 404 page."""
         return self._screen.render("refused.html", 404, problems=(error("page_unknown", path=request.url.path),))

@@ -1,7 +1,7 @@
-"""The status of the cluster, which every page shows.
+"""Caches the cluster status, which every page shows.
 
-The status of a large cluster takes the service half a second. So if only some groups have changed, the console asks for
-these groups alone, and for the whole status a little later.
+The status of a large cluster takes the daemon half a second. So if only a few groups have changed, the console fetches
+just those, and the full status a little later.
 """
 
 from __future__ import annotations
@@ -22,30 +22,30 @@ from quorate.web.views import Views, position_of
 
 STATUS_PATH: Final = "/v1/cluster"
 MOST_GROUPS: Final = 20
-"""If more groups have changed, the console asks for the whole status."""
+"""If more groups have changed, the console fetches the full status."""
 Position = tuple[int, int]
 
 
 class ClusterNow:
-    """Keeps the status of the cluster current."""
+    """Keeps the cached cluster status up to date."""
 
     def __init__(self, service: Service, views: Views, budgets: Budgets) -> None:
         self._service, self._views, self._budgets = service, views, budgets
         self._status: ClusterStatus | None = None
         self._whole: ClusterStatus | None = None
-        """The last answer with the whole status."""
+        """The last full status from the daemon."""
         self._at: Position = (0, 0)
-        """The position of the database to which the status belongs."""
+        """The store position (generation, revision) of the cached status."""
         self.told: Position = (0, 0)
-        """The position up to which all changes are known."""
+        """The position up to which all change events have been received."""
         self._groups: dict[str, Position] = {}
-        """The groups that have changed, each with the position of its last change."""
+        """The changed groups, each with the position of its last change."""
         self._others: Position = (0, 0)
-        """The position of the last change that was not only about groups."""
+        """The position of the last change that affected more than groups."""
         self._updating: asyncio.Task[None] | None = None
 
     def note(self, change: DatabaseChange | None) -> float:
-        """Remember what has changed. Return how long it takes until the pages can get the new state, in seconds."""
+        """Record a change event. Return the seconds until pages can fetch the new state."""
         if change is None:
             self.told = (0, 0)
             return 0.0
@@ -57,11 +57,11 @@ class ClusterNow:
         return 0.0
 
     async def read(self, session: str, me: WhoAmI) -> ClusterStatus:
-        """Return the status. `me` says how new the data of the service are. Raises NotDone."""
+        """Return the status. `me` tells how fresh the daemon's data is. Raises NotDone."""
         if self._status is not None and self._can_update(position_of(me)):
             if self._updating is None or self._updating.done():
                 self._updating = start_task(self._update(session, self._status), "status", raises=NotDone)
-            # If a group was deleted, or the session has ended, the whole status shows that.
+            # If a group was deleted or the session has expired, the full status will show it.
             with contextlib.suppress(NotDone):
                 await asyncio.shield(self._updating)
             whole = await self._views.read_slow(session, me, STATUS_PATH, ClusterStatus)
@@ -75,17 +75,17 @@ class ClusterNow:
         return self._status
 
     def close(self) -> None:
-        """Stop asking for changed groups."""
+        """Cancel the fetch of changed groups."""
         if self._updating is not None:
             self._updating.cancel()
 
     def _can_update(self, wanted: Position) -> bool:
-        """Return True if only a few groups have changed since the present status."""
+        """Return True if only a few groups have changed since the cached status."""
         is_told = wanted <= max(self.told, self._at)
         return is_told and self._others <= self._at and len(self._groups) <= MOST_GROUPS
 
     async def _update(self, session: str, status: ClusterStatus) -> None:
-        """Ask for the groups that have changed."""
+        """Fetch the changed groups."""
         told, names = self.told, tuple(self._groups)
         if not names:
             self._at = max(self._at, told)
@@ -97,7 +97,7 @@ class ClusterNow:
 
 
 def _with_groups(status: ClusterStatus, fresh: Iterable[GroupView]) -> ClusterStatus:
-    """Return the status with these groups in the place of the former ones."""
+    """Return the status with these groups replacing their previous versions."""
     by_id = {group.id: group for group in fresh}
     groups = tuple(by_id.get(group.id, group) for group in status.groups)
     owned: dict[str, list[str]] = {}

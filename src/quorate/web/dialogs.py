@@ -1,7 +1,7 @@
-"""Show what a change would do, and make it only if the person has seen that.
+"""Previews a change, and commits it only after the user has seen the preview.
 
-Every change of the console uses the same dialog: what can be chosen, the consequences, a reason for the history, and
-the command that does the same.
+Every change in the console uses the same dialog: options, consequences, a reason for the history, and the equivalent
+command.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ from quorate.web.results import Result, Results
 from quorate.web.service import NotDone, Service
 
 WAIT_S: Final = 1.0
-"""A change that is quick has taken effect when the next page appears."""
+"""How long to wait for a change, so that a quick one has taken effect when the next page appears."""
 FOLLOW_S: Final = "15"
-"""How long the console waits for the effect of a slower change, to show its result on the next pages."""
+"""How many seconds the console follows a slower change, to show its result on later pages."""
 ROLES: Final = ("viewer", "operator", "administrator")
 
 
 class Show(Protocol):
-    """Renders a template in the layout of the console."""
+    """Renders a template in the console's layout."""
 
     def __call__(
         self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object
@@ -48,13 +48,13 @@ class Show(Protocol):
 
 
 class Dialogs:
-    """Shows dialogs, and makes their changes."""
+    """Shows dialogs and commits their changes."""
 
     def __init__(self, service: Service, show: Show, results: Results, wait_s: float) -> None:
         self._service, self._show, self._results, self._wait_s = service, show, results, wait_s
 
     async def answer(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
-        """Show the dialog, or make its change if the person wants that and has seen the consequences."""
+        """Show the dialog, or commit its change if the user has seen the consequences and confirmed."""
         problems, has_changed = tuple[Problem, ...](), False
         query = {**dialog.query, "reason": form.get("reason", "")}
         if dialog.problems:
@@ -83,9 +83,9 @@ class Dialogs:
         return self._page(session, summary, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
     async def _ask(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
-        """Return the preview of the change. Raises NotDone with everything that is wrong.
+        """Return the preview of the change. Raises NotDone with all problems.
 
-        The service checks the reason before all other fields, so it is asked again without a wrong reason.
+        The daemon validates the reason before all other fields, so retry without an invalid reason to get the rest.
         """
         ask = functools.partial(self._service.change, session, dialog.method, dialog.path, dialog.body, preview="true")
         try:
@@ -100,7 +100,7 @@ class Dialogs:
             raise
 
     async def _make(self, session: str, time_s: float, dialog: Dialog, *, seen: str, query: Mapping[str, str]) -> None:
-        """Make the change, and remember what has become of it. Raises NotDone."""
+        """Commit the change and record its result. Raises NotDone."""
         change_id = make_change_id(time_s, os.urandom(RANDOM_BYTES)) if dialog.has_id else ""
         own = {"change_id": change_id} if change_id else {}
         made = await self._service.change(
@@ -119,7 +119,7 @@ class Dialogs:
                 past = await self._service.read(session, f"/v1/history/{change_id}", PastChangeView)
                 undo = f"/changes/{change_id}/revert" if past.objects else ""
         result = Result(dialog.what, made.outcome, made.problems, undo)
-        if dialog.loses:  # nothing tries again
+        if dialog.loses:  # fencing is not retried
             result = replace(result, failure="this has failed")
         if made.outcome in {"done", "failed"} or not change_id:
             self._results.note(session, result)
@@ -170,7 +170,7 @@ class Dialogs:
             command=_with_reason(dialog.command, form.get("reason", "")),
             seen=preview.digest if preview is not None else "",
             problems=tuple(problem for problem in problems if not _field_of(problem, names)),
-            at_field={} if is_first else at_field,  # nobody has filled in anything yet
+            at_field={} if is_first else at_field,  # the form is still untouched
             warnings=warnings,
             has_changed=has_changed,
             can_override=can_override,
@@ -181,19 +181,19 @@ class Dialogs:
 
 
 def _may(summary: ClusterSummary, dialog: Dialog) -> bool:
-    """Return True if the person has the role that the change needs."""
+    """Return True if the user has the role that the change requires."""
     return ROLES.index(summary.me.role) >= ROLES.index(dialog.role)
 
 
 def _field_of(problem: Problem, names: AbstractSet[str]) -> str:
-    """Return the name of the field that a problem is about, or an empty text if the dialog has no such field."""
+    """Return the name of the field that a problem concerns, or "" if the dialog has no such field."""
     places = (problem.where, *reversed(problem.where.split(".")))  # such as `changes.0.possible_owners.1`
     places = ("node_values",) if AT in problem.where else places
     return next((name for place in places for name in (SETTING + place, place) if name in names), "")
 
 
 def _with_reason(commands: str, reason: str) -> str:
-    """Return the commands, one on each line, so that each records the reason."""
+    """Add `--reason` to each command, one command per line."""
     option = f" {shlex.join(('--reason', reason))}"
     lines = commands.split("\n")
     return "\n".join(line if not reason or option in line else f"{line}{option}" for line in lines)

@@ -1,4 +1,4 @@
-"""Draw the signs and small diagrams of the pages as SVG. Colours come from the stylesheet."""
+"""Draws the icons and small diagrams of the pages as SVG. Colors come from the stylesheet."""
 
 from __future__ import annotations
 
@@ -8,35 +8,35 @@ from typing import Final
 from markupsafe import Markup
 
 ROW_PX: Final = 52
-"""The height of a row beside which dependencies are drawn."""
+"""The height of a table row next to the dependency diagram."""
 LANE_PX: Final = 18
 
 
 def _spoken(words: str) -> Markup:
-    """Return attributes for a screen reader: the words of a drawing, or that it says nothing by itself."""
+    """Return ARIA attributes: the label of a drawing, or `aria-hidden` if it has none."""
     return Markup('role="img" aria-label="{}"').format(words) if words else Markup('aria-hidden="true"')
 
 
 def mark(name: str, words: str = "") -> Markup:
-    """Return the sign of a state. If no words stand beside it, `words` says what it means."""
+    """Return the icon for a state. `words` is its accessible label, if no text is next to it."""
     return Markup('<svg class="m m-{}" {}><use href="#m-{}"/></svg>').format(name, _spoken(words), name)
 
 
 def seat(name: str, words: str = "") -> Markup:
-    """Return the sign that says what a node is for a group. `words` says the same."""
+    """Return the icon for a node's role for a group. `words` is its accessible label."""
     quiet = " quietly" if name in {"could", "never"} else ""
     return Markup('<svg class="seat{}" {}><use href="#m-{}"/></svg>').format(quiet, _spoken(words), name)
 
 
 def icon(name: str) -> Markup:
-    """Return a sign that repeats what stands beside it."""
+    """Return a decorative icon."""
     return Markup('<svg class="i" aria-hidden="true"><use href="#i-{}"/></svg>').format(name)
 
 
 def voters(up: int, total: int, needed: int, words: str = "", *, radius: float = 3.5, gap: float = 3) -> Markup:
-    """Return one dot for each voter, and a line after as many as are needed. Those that are up come first.
+    """Return one dot per voter, with a line at the majority. Voters that are up come first.
 
-    Full dots on the right of the line are voters that may still be lost.
+    Filled dots to the right of the line are voters that the cluster can still lose.
     """
     step, notch, height = 2 * radius + gap, 2 * gap + 1.5, 2 * radius + 6
     parts, x = Markup(), radius + 0.75
@@ -56,7 +56,7 @@ def voters(up: int, total: int, needed: int, words: str = "", *, radius: float =
 
 
 def course(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
-    """Return a bar of phases, each with its start and end. All bars of a page have the same scale."""
+    """Return a bar of phases, each with its start and end. All bars on a page share the scale `whole`."""
     parts = Markup()
     for name, start, end in phases:
         x, width = 100 * start / whole, 100 * (end - start) / whole
@@ -67,9 +67,9 @@ def course(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
 
 
 def tree(lanes: Sequence[int], lines: Sequence[tuple[int, int]], signs: Sequence[str]) -> Markup:
-    """Return the dependencies of the resources in the rows of a table. A resource is above those that it depends on.
+    """Return the dependency diagram for a table of resources. A resource is above its dependencies.
 
-    `lanes` has the column of each row, and `lines` the rows that each line connects.
+    `lanes` holds the column of each row, and `lines` the pair of rows that each line connects.
     """
 
     def place(row: int) -> tuple[int, int]:

@@ -1,4 +1,4 @@
-"""The pages that say how well the cluster works over time: availability, alerts and drills."""
+"""The pages on the cluster's health over time: availability, alerts and drills."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from quorate.web.views import Views
 
 AVAILABILITY: Final = "/v1/availability"
 TEST_WAIT_S: Final = 2.0
-"""Most tests of receivers and fence devices end within this time. The page does not wait longer for the others."""
+"""How long the page waits for a test of a receiver or fence device. Most tests finish within this time."""
 
 
 class HealthPages:
@@ -40,7 +40,7 @@ class HealthPages:
         self._service, self._screen, self._views, self._results = service, screen, views, results
 
     async def availability(self, request: Request, session: str) -> Response:
-        """Show how long each group worked in a month."""
+        """Show each group's uptime in a month."""
         asked = request.query_params
         month = {"month": asked["month"]} if asked.get("month") else {}
         summary, found = await asyncio.gather(
@@ -54,12 +54,12 @@ class HealthPages:
         )
 
     async def this_month(self, session: str, me: WhoAmI, group: str) -> GroupMonth | None:
-        """Return how long a group worked in this month. Return None if that is not known now."""
+        """Return a group's uptime in the current month, or None if it is unavailable."""
         found = await or_none(self._views.read_slow(session, me, AVAILABILITY, AvailabilityList))
         return next((group_month(one) for one in found.groups if one.group == group), None) if found else None
 
     async def alerts(self, request: Request, session: str) -> Response:
-        """Show who is told about problems, and the last alerts."""
+        """Show the alert receivers and the latest alerts."""
         del request
         summary, receivers, found = await asyncio.gather(
             self._screen.summary(session),
@@ -70,7 +70,7 @@ class HealthPages:
         return self._screen.show("alerts.html", session, summary, "settings", content=content)
 
     async def send_test(self, request: Request, session: str) -> Response:
-        """Send a test message. The next pages say what has become of it."""
+        """Send a test alert. Later pages show the result."""
         receiver = (await read_form(request)).get("receiver", "")
 
         async def send() -> tuple[Problem, ...]:
@@ -81,7 +81,7 @@ class HealthPages:
         return await self._test(session, f"Send a test message to {receiver}", send(), "/alerts")
 
     async def test_device(self, request: Request, session: str) -> Response:
-        """Test a fence device. The next pages say what has become of the test."""
+        """Test a fence device. Later pages show the result."""
         device = (await read_form(request)).get("device", "")
 
         async def ask() -> tuple[Problem, ...]:
@@ -107,7 +107,7 @@ class HealthPages:
         return RedirectResponse(back, 303)
 
     async def drills(self, request: Request, session: str) -> Response:
-        """Show the last drills, and what a drill can do."""
+        """Show the latest drills and the available kinds of drill."""
         del request
         summary, found = await asyncio.gather(
             self._screen.summary(session), self._service.read(session, "/v1/drills", DrillList)

@@ -1,7 +1,7 @@
-"""Tell open pages that something in the cluster has changed.
+"""Notifies open pages that something in the cluster has changed.
 
-All pages share one stream of events from the service, because each stream costs the service work. The pages learn only
-that something has changed, and then ask for their content again, each in the session of its person.
+All pages share one event stream from the daemon, because each stream costs the daemon work. A page learns only that
+something changed, and then reloads its content in its own user's session.
 """
 
 from __future__ import annotations
@@ -19,24 +19,24 @@ from quorate.schema.objects import WhoAmI
 from quorate.web.service import NotDone, Service
 
 ALIVE_S: Final = 1.0
-"""A page gets a sign of life at least this often."""
+"""Keepalive interval for a page's event stream."""
 AGE_PERIOD_S: Final = 2.0
-"""How often the service is asked how old its data are and if each session still counts, while pages are open."""
+"""While pages are open, how often to check the age of the daemon's data and the validity of each session."""
 PAUSE_S: Final = 1.0
-"""The pause before the service is asked for events again."""
+"""Delay before reconnecting to the daemon's event stream."""
 
 Note = Callable[[DatabaseChange | None], float]
-"""Takes a change of the database, or None if changes may have been missed. It returns how long the pages must wait
-until they can get the new state, in seconds."""
+"""Takes a store change, or None if changes may have been missed. Returns the seconds until pages can fetch the new
+state."""
 
 
 class Live:
-    """The stream of changes for all open pages."""
+    """Fans out change events to all open pages."""
 
     def __init__(self, service: Service) -> None:
         self._service = service
         self._sessions = Counter[str]()
-        """The sessions of the open pages. One of them reads the events."""
+        """The sessions of the open pages. One of them is used to read the events."""
         self._change = asyncio.Event()
         self._reader: asyncio.Task[None] | None = None
         self._watcher: asyncio.Task[None] | None = None
@@ -46,7 +46,7 @@ class Live:
     async def follow(self, session: str, note: Note) -> AsyncIterator[bytes]:
         """Yield server-sent events for one page: `changed`, or `alive` if nothing has changed.
 
-        If the service does not answer, the page gets `silent` instead. `note` gets each change of the database.
+        If the daemon does not respond, the page gets `silent` instead. `note` is called for each store change.
         """
         self._sessions[session] += 1
         if self._reader is None or self._reader.done():
@@ -55,7 +55,7 @@ class Live:
             self._watcher = start_supervised("sessions and age of the data", self._watch)
         try:
             yield b"retry: 1000\n\n"
-            while self._sessions[session]:  # otherwise, the service does not know the session any more
+            while self._sessions[session]:  # zero once the daemon has rejected the session
                 change = self._change
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(ALIVE_S):
@@ -64,15 +64,15 @@ class Live:
                 yield b"event: %s\ndata: \n\n" % word
         finally:
             self._sessions.subtract([session])
-            self._sessions = +self._sessions  # forget the sessions without pages
+            self._sessions = +self._sessions  # drop sessions without open pages
 
     def changed(self) -> None:
-        """Let all open pages ask for their content again."""
+        """Make all open pages reload their content."""
         self._change.set()
         self._change = asyncio.Event()
 
     def _announce_after(self, pause_s: float) -> None:
-        """Tell the pages about a change as soon as they can get new content."""
+        """Notify the pages of a change as soon as they can fetch new content."""
         loop = asyncio.get_running_loop()
         if self._timer is not None and self._timer.when() > loop.time() + pause_s:
             self._timer.cancel()
@@ -95,9 +95,9 @@ class Live:
             await asyncio.wait(tasks)
 
     async def _watch(self) -> None:
-        """End the streams of sessions that have ended.
+        """Close the streams of expired sessions.
 
-        Also let the pages ask again while the data of the service are old, because then no change tells them anything.
+        Also make pages reload while the daemon's data is stale, because no change events arrive then.
         """
         was_late = is_late = False
         while self._sessions:
@@ -122,13 +122,13 @@ class Live:
                     self._is_connected = True
                     self._announce_after(note(change))
                     if session not in self._sessions:
-                        break  # the person has closed all pages, so another session must be used
+                        break  # the user has closed all pages, so switch to another session
             except NotDone as problem:
                 self._is_connected = False
-                if problem.status == 403:  # the session has ended, so its pages get no changes any more
+                if problem.status == 403:  # the session has expired, so its pages get no more changes
                     del self._sessions[session]
                     continue
             except Exception:
-                self._is_connected = False  # until this task has started again
+                self._is_connected = False  # until this task has restarted
                 raise
             await asyncio.sleep(PAUSE_S)

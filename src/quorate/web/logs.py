@@ -1,4 +1,4 @@
-"""Ask the nodes for the log of a resource."""
+"""Fetches a resource's log from the nodes."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from quorate.web.service import NotDone, Service
 
 LAST_LINES: Final = 5
 LAST_LIMIT_S: Final = 2.0
-"""A page about something else waits no longer for a log, because a node can be slow."""
+"""Timeout for a log excerpt on a page about something else, because a node can be slow."""
 MOST_LINES: Final = 200
 
 
 async def read_log(service: Service, session: str, resource: ResourceView, lines: int = MOST_LINES) -> ResourceLog:
-    """Return the newest lines of a resource. Raises NotDone."""
+    """Return a resource's newest log lines. Raises NotDone."""
     path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
     return await service.read(session, path, ResourceLog, limit=str(lines))
 
@@ -28,7 +28,7 @@ async def read_log(service: Service, session: str, resource: ResourceView, lines
 async def last_lines(
     service: Service, session: str, summary: ClusterSummary, resource: ResourceView | None
 ) -> ShownLog | None:
-    """Return the last lines of a resource that has failed. Return None without one, and for a viewer."""
+    """Return the log tail of a failed resource. Return None if there is no such resource, or for a viewer."""
     if resource is None or summary.me.role == "viewer":
         return None
     found = None

@@ -1,7 +1,7 @@
-"""Protect the pages of the console from other sites.
+"""Protects the console against CSRF and other cross-site attacks.
 
-Each form contains a text that only the console's own pages know, and must come from such a page. Headers forbid
-browsers to load anything from elsewhere, or to send anything there.
+Each form carries a CSRF token and must come from the same origin. Security headers forbid browsers to load from, or
+send to, any other origin.
 """
 
 from __future__ import annotations
@@ -29,21 +29,18 @@ MAX_FORM_BYTES: Final = 65_536
 
 
 def own_text(session: str) -> str:
-    """Return the text that the forms of this session contain, so that no other site can send them."""
+    """Return the CSRF token for this session's forms."""
     return hmac.new(session.encode(), b"quorate form", hashlib.sha256).hexdigest()
 
 
 async def comes_from_own_page(request: Request, session: str) -> bool:
-    """Return True if a page of this console and of this session has sent the form."""
+    """Return True if the form is same-origin and has this session's CSRF token."""
     form = await read_form(request)
     return same_origin(request) and hmac.compare_digest(form.get("own_text", ""), own_text(session))
 
 
 async def read_form(request: Request) -> dict[str, str]:
-    """Return the fields of a form.
-
-    If a field was chosen several times, its values are joined with commas.
-    """
+    """Return the fields of a form. Multiple values of one field are joined with commas."""
     form = dict[str, str]()
     for name, value in parse_qsl((await request.body()).decode("utf-8", "replace"), keep_blank_values=True):
         form[name] = f"{form[name]},{value}" if name in form else value
@@ -51,7 +48,7 @@ async def read_form(request: Request) -> dict[str, str]:
 
 
 def same_origin(request: Request) -> bool:
-    """Return True if a page of this console has sent the request."""
+    """Return True if the request comes from a page of this console."""
     site = request.headers.get("sec-fetch-site")
     if site is not None:
         return site == "same-origin"
@@ -59,13 +56,13 @@ def same_origin(request: Request) -> bool:
 
 
 class LimitedBodies:
-    """Receives the body of each request before any page sees it, and refuses a body that is too large."""
+    """Middleware that buffers each request body before any page sees it, and rejects one that is too large."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer a request."""
+        """Handle a request."""
         try:
             body = await receive_body(Request(scope, receive).stream(), MAX_FORM_BYTES)
         except ClientDisconnect:
@@ -83,13 +80,13 @@ class LimitedBodies:
 
 
 class SafeHeaders:
-    """Adds the headers that forbid browsers to load or send anything elsewhere."""
+    """Middleware that adds the security headers, such as the Content Security Policy."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer a request."""
+        """Handle a request."""
 
         async def with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":

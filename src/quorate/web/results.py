@@ -1,6 +1,6 @@
-"""What has become of the last change that each person made in the console.
+"""The result of each user's last change in the console.
 
-The next pages of the person show it for a while, so that nobody has to look for it.
+The user's next pages show it for a while, like a flash message.
 """
 
 from __future__ import annotations
@@ -18,25 +18,25 @@ from quorate.schema.changes import ChangeResponse
 from quorate.web.service import NotDone
 
 SHOWN_S: Final = 60.0
-"""How long the pages show a result."""
+"""How long pages show a result."""
 
 
 class Result(LocalValue):
-    """What has become of a change."""
+    """The result of a change."""
 
     what: str
-    """The change in words, such as `Move web`."""
+    """A description of the change, such as `Move web`."""
     outcome: str
-    """`done`, `failed`, or another word if the change has not taken effect yet."""
+    """`done`, `failed`, or another value if the change has not taken effect yet."""
     problems: tuple[Problem, ...] = ()
     undo: str = ""
-    """The path of the dialog that takes the change back, or an empty text if that is not possible."""
+    """The path of the dialog that undoes the change, or "" if that is impossible."""
     failure: str = "the cluster tries, but this prevents it"
-    """What the pages say if the outcome is `failed`."""
+    """The message to show if the outcome is `failed`."""
 
 
 class Results:
-    """Remembers the last result of each session. `changed` is called when a result has changed later."""
+    """Stores each session's last result. `changed` is called when a pending result is updated."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
@@ -44,22 +44,22 @@ class Results:
         self._followed = set[asyncio.Task[None]]()
 
     def note(self, session: str, result: Result) -> None:
-        """Remember a result, and forget old ones."""
+        """Store a result, and drop expired ones."""
         now_s = time.monotonic()
         self._kept = {key: kept for key, kept in self._kept.items() if kept[0] > now_s}
         self._kept[session] = (now_s + SHOWN_S, result)
 
     def of(self, session: str) -> Result | None:
-        """Return the result that the pages of a session show now."""
+        """Return the result that a session's pages currently show."""
         until_s, result = self._kept.get(session, (0.0, None))
         return result if until_s > time.monotonic() else None
 
     def follow(self, session: str, result: Result, end: Awaitable[ChangeResponse]) -> None:
-        """Remember a result that is not known yet, and later the answer `end`."""
+        """Store a pending result, and update it when `end` completes."""
         self.note(session, result)
 
         async def wait() -> None:
-            with contextlib.suppress(NotDone):  # then nobody knows, and the page goes on to say that it is under way
+            with contextlib.suppress(NotDone):  # the outcome stays unknown, so the page keeps showing it as pending
                 made = await end
                 if self.of(session) is result:
                     self.note(session, replace(result, outcome=made.outcome, problems=made.problems))

@@ -1,4 +1,4 @@
-"""Render the pages of the console, each in the layout that all pages have."""
+"""Renders the console's pages in their shared layout."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ class Screen:
         )
 
     async def summary(self, session: str) -> ClusterSummary:
-        """Return what every page shows. Raises NotDone."""
-        me = await self._service.read(session, "/v1/me", WhoAmI)  # the service decides who may see anything
+        """Return the cluster summary that every page shows. Raises NotDone."""
+        me = await self._service.read(session, "/v1/me", WhoAmI)  # the daemon authorizes the session
         status, forecast, incidents = await asyncio.gather(
             self._now.read(session, me),
             self._views.read_if_ready(session, me, "/v1/forecast", Forecast),
@@ -59,10 +59,10 @@ class Screen:
         return summarize(status, me, forecast or Forecast(as_of=status.as_of, losses=()), incidents, clock)
 
     def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:
-        """Return a page in the layout. `section` is the part of the menu to which it belongs."""
+        """Render a page in the layout. `section` is its menu section."""
         own, result = own_text(session), self._results.of(session)
         return self.render(template, 200, summary=summary, section=section, own_text=own, result=result, **values)
 
     def render(self, template: str, status: int, /, **values: object) -> Response:
-        """Return a page without the layout."""
+        """Render a page without the layout."""
         return HTMLResponse(self._templates.get_template(template).render(**values), status)

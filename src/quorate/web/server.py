@@ -1,7 +1,7 @@
-"""The process of the console.
+"""The console process.
 
-It listens at a socket of its own, to which the service passes on the browsers, and asks the service at another socket.
-It knows no key and no password of the cluster.
+It listens on its own socket, to which the daemon proxies browser connections, and queries the daemon on another socket.
+It holds no key or password of the cluster.
 """
 
 from __future__ import annotations
@@ -20,18 +20,17 @@ from quorate.web.service import Service
 from quorate.wire.console_connection import browser_of
 
 MAX_REQUESTS: Final = 1000
-"""How many requests the console works on at a time. The service limits connections, but a request can outlive its
-connection."""
+"""Maximum concurrent requests. The daemon limits connections, but a request can outlive its connection."""
 STOP_LIMIT_S: Final = 2
 STOP_CHECK_INTERVAL_S: Final = 0.5
 
 
 class BrowserProtocol(TimedProtocol):
-    """Handles the requests of one browser, whose address the service tells."""
+    """Serves one browser connection, whose address the daemon supplies."""
 
     @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Read the address of the browser from the name of the connection."""
+        """Read the browser's address from the name of the peer socket."""
         assert isinstance(transport, asyncio.Transport)
         super().connection_made(transport)
         self.client = browser_of(transport.get_extra_info("peername") or "")
@@ -39,7 +38,7 @@ class BrowserProtocol(TimedProtocol):
 
 
 class QuietServer(Server):
-    """Looks only now and then if it must stop. uvicorn looks ten times a second, which costs processor time."""
+    """A uvicorn server that polls its exit flag less often. The default of 10 times a second wastes CPU time."""
 
     @override
     async def main_loop(self) -> None:
@@ -50,7 +49,7 @@ class QuietServer(Server):
 
 
 def console_config(console: Console, own_socket: Path) -> Config:
-    """Return the settings of the server."""
+    """Return the uvicorn configuration."""
     return Config(
         console.app(),
         uds=str(own_socket),
@@ -67,7 +66,7 @@ def console_config(console: Console, own_socket: Path) -> Config:
 
 
 async def serve(service_socket: Path, own_socket: Path) -> None:
-    """Answer browsers until the process is asked to stop."""
+    """Serve browsers until the process is told to stop."""
     async with Service(service_socket) as service:
         console = Console(service)
         await QuietServer(console_config(console, own_socket)).serve()
@@ -75,5 +74,5 @@ async def serve(service_socket: Path, own_socket: Path) -> None:
 
 
 if __name__ == "__main__":
-    Path(sys.argv[2]).unlink(missing_ok=True)  # a former console may have left it
+    Path(sys.argv[2]).unlink(missing_ok=True)  # left over from a previous console
     asyncio.run(serve(Path(sys.argv[1]), Path(sys.argv[2])))

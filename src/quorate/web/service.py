@@ -1,6 +1,6 @@
-"""Send the requests of people to the service of this node, each in the session of its person.
+"""The console's client for this node's daemon. Each request carries its user's session.
 
-The package `client` does not fit here. It has one identity for each connection, and repeats requests on other nodes.
+The `client` package does not fit here: it has one identity per connection, and retries requests on other nodes.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ from quorate.schema.users import SignInAnswer, SignInRequest
 
 LIMIT_S: Final = 20.0
 HISTORY_LIMIT_S: Final = 2.0
-"""The history is read from the database. A page must not wait for a database that does not answer."""
+"""Timeout for the history, which is read from the store. A page must not hang on an unresponsive store."""
 EVENTS_SILENCE_S: Final = 30.0
-"""The service sends a sign of life in the stream of events more often than this."""
+"""Read timeout of the event stream. The daemon sends keepalives more often than this."""
 MAX_CONNECTIONS: Final = 64
 KEEP_ALIVE_S: Final = 2.0
-"""An idle connection is not used again after this time, because the service closes it soon."""
+"""An idle connection is not reused after this time, because the daemon will soon close it."""
 ANSWER_LIMIT_BYTES: Final = 64 << 20
 SERVICE_URL: Final = "http://service"
 SIGN_IN_PATH: Final = "/v1/sign-in"
@@ -41,7 +41,7 @@ V = TypeVar("V", bound=Value)
 
 
 class NotDone(Exception):
-    """The service has refused a request, or has not answered. `status` is the status of HTTP."""
+    """The daemon rejected a request or did not respond. `status` is the HTTP status code."""
 
     def __init__(self, status: int, problems: tuple[Problem, ...]) -> None:
         super().__init__("; ".join(problem.what for problem in problems))
@@ -49,7 +49,7 @@ class NotDone(Exception):
 
 
 class Service:
-    """The service of this node."""
+    """An HTTP client for this node's daemon."""
 
     def __init__(self, socket: Path) -> None:
         self._http = HttpClient(tls=False, uds=str(socket), most_connections=MAX_CONNECTIONS, keep_s=KEEP_ALIVE_S)
@@ -63,38 +63,38 @@ class Service:
         await self._http.aclose()
 
     async def read(self, session: str, path: str, kind: type[V], /, **query: str) -> V:
-        """Return a view. Raises NotDone."""
+        """Fetch a view. Raises NotDone."""
         return decode(await self._send(session, "GET", path, query=query), kind, "answer")
 
     async def history(self, session: str, /, **query: str) -> PastChanges:
-        """Return past changes, or none if the database does not answer. Raises NotDone if the person may not."""
+        """Return past changes, or none if the store does not respond. Raises NotDone if the user lacks access."""
         return await or_no_changes(self.read(session, "/v1/history", PastChanges, **query))
 
     async def change(
         self, session: str, method: str, path: str, body: Mapping[str, object] | Value, /, **query: str
     ) -> ChangeResponse:
-        """Change something, or ask for a preview. Raises NotDone."""
+        """Make or preview a change. Raises NotDone."""
         changes = query.get("preview") != "true"
         answer = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
         return decode(answer, ChangeResponse, "answer")
 
     async def can_run(self, session: str, resource: NewResource) -> CanRunAnswer:
-        """Ask the possible owners of a new resource if they could run it. Raises NotDone."""
+        """Run the preflight check for a new resource on its possible owners. Raises NotDone."""
         answer = await self._send(session, "POST", "/v1/can-run", body=encode(question_about(resource)))
         return decode(answer, CanRunAnswer, "answer")
 
     async def send_test(self, session: str, receiver: str) -> AlertTest:
-        """Let this node send a test message to a receiver of alerts. Raises NotDone."""
+        """Send a test message from this node to an alert receiver. Raises NotDone."""
         answer = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
         return decode(answer, AlertTest, "answer")
 
     async def make_token(self, session: str) -> NewToken:
-        """Return a new token with which one machine can join. Raises NotDone."""
+        """Create a join token for one machine. Raises NotDone."""
         answer = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
         return decode(answer, NewToken, "answer")
 
     async def changes(self, session: str) -> AsyncIterator[DatabaseChange | None]:
-        """Yield None at the beginning, and then each change of the database. Raises NotDone."""
+        """Yield None once connected, then each store change. Raises NotDone."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{SERVICE_URL}/v1/events?changes=true"
         request = HttpRequest("GET", url, limit_s=EVENTS_SILENCE_S, most_bytes=ANSWER_LIMIT_BYTES, headers=headers)
@@ -110,7 +110,7 @@ class Service:
             raise NotDone(503, (error("service_silent", problem=problem),)) from problem
 
     async def sign_in(self, request: SignInRequest) -> SignInAnswer:
-        """Begin a session. Raises NotDone."""
+        """Start a session. Raises NotDone."""
         return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInAnswer, "answer")
 
     async def sign_out(self, session: str) -> None:
@@ -127,7 +127,7 @@ class Service:
         body: bytes | None = None,
         changes: bool = False,
     ) -> bytes:
-        """Return the body of the answer. If the request `changes` something, a lost answer leaves that unknown."""
+        """Return the response body. If the request `changes` something, a lost response means an unknown outcome."""
         headers = {"authorization": f"Bearer {session}"} if session else {}
         request = HttpRequest(
             method,
@@ -151,14 +151,14 @@ class Service:
 
 
 async def or_no_changes(changes: Awaitable[PastChanges]) -> PastChanges:
-    """Return past changes, or none if the database does not answer. Raises NotDone if this person has no right."""
+    """Return past changes, or none if the store does not respond. Raises NotDone if the user lacks access."""
     return await or_none(changes) or PastChanges(changes=(), total=0)
 
 
 async def or_none(view: Awaitable[V]) -> V | None:
-    """Return a view, or None if the database does not answer, because this node has no majority.
+    """Return a view, or None if the store does not respond because this node has no majority.
 
-    Raises NotDone if this person has no right to see the view.
+    Raises NotDone if the user may not see the view.
     """
     try:
         async with asyncio.timeout(HISTORY_LIMIT_S):

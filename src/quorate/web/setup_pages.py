@@ -1,4 +1,4 @@
-"""The pages under Settings: the settings of an object, users, and fence devices."""
+"""The pages under Settings: object settings, users and fence devices."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ V = TypeVar("V", bound=Value)
 
 
 class SetupPages:
-    """Shows how the cluster is set up."""
+    """Shows the cluster's configuration."""
 
     def __init__(self, service: Service, screen: Screen, changing: Changing) -> None:
         self._service, self._screen, self._changing = service, screen, changing
 
     async def settings(self, request: Request, session: str) -> Response:
-        """Show the settings of an object. The page of the cluster also has backups and join tokens."""
+        """Show an object's settings. The cluster's page also lists backups and join tokens."""
         summary, (kind, name, found) = await asyncio.gather(
             self._screen.summary(session), self._changing.properties(request, session)
         )
@@ -46,7 +46,7 @@ class SetupPages:
         )
 
     async def users(self, request: Request, session: str) -> Response:
-        """Show who has access, and who is signed in."""
+        """Show the users and the active sessions."""
         del request
         summary, users, sessions = await asyncio.gather(
             self._screen.summary(session),
@@ -64,7 +64,7 @@ class SetupPages:
         return self._screen.show("fencing.html", session, summary, "settings", content=found)
 
     async def _if_allowed(self, session: str, path: str, kind: type[V]) -> V | None:
-        """Return a view, or None if the person may not see it, or if the node cannot read it now."""
+        """Return a view, or None if the user may not see it or the node cannot read it now."""
         try:
             return await self._service.read(session, path, kind)
         except NotDone:

@@ -1,4 +1,4 @@
-"""Begin and end the sessions of people in the console."""
+"""Signs users in to and out of the console."""
 
 from __future__ import annotations
 
@@ -19,21 +19,21 @@ from quorate.wire.console_connection import cookie_of, session_text
 COOKIE: Final = "__Host-quorate"
 
 TYPED: Final = "typed."
-"""The beginning of the names of fields that somebody had typed before the session ended."""
+"""Name prefix of the fields that the user had filled in before the session expired."""
 NEVER_KEPT: Final = frozenset({"own_text", "seen", "do"})
-"""Fields that a new session must not take over. So people see the consequences again before anything is changed."""
+"""Fields that are not carried over to a new session, so the user sees the preview again before any change."""
 
 
 class SigningIn:
-    """The pages to sign in and out."""
+    """The sign-in and sign-out pages."""
 
     def __init__(self, service: Service, screen: Screen) -> None:
         self._service, self._screen = service, screen
 
     async def ask(self, request: Request) -> Response:
-        """Show the page to sign in, which leads to the wanted page afterwards.
+        """Show the sign-in page, which then redirects to the requested page.
 
-        If the session has ended meanwhile, the page keeps what somebody has typed.
+        If the session expired while a form was open, the page preserves the user's input.
         """
         if request.method != "POST" or not same_origin(request):
             wanted = request.url.path + (f"?{request.url.query}" if request.url.query else "")
@@ -43,7 +43,7 @@ class SigningIn:
         )
 
     async def continue_in(self, request: Request, session: str) -> Response:
-        """Answer a form of a former session. Somebody has signed in again meanwhile, perhaps in another window."""
+        """Handle a form from a previous session. The user has signed in again, perhaps in another window."""
         if not same_origin(request) or not await self.is_known(session):
             return self._screen.render("refused.html", 403, problems=())
         return self._continue(session, request.url.path, await _typed(request), 403)
@@ -52,7 +52,7 @@ class SigningIn:
         return self._screen.render("continue.html", status, back=back, typed=typed, own_text=own_text(session))
 
     async def is_known(self, session: str) -> bool:
-        """Return False if the service does not know this session any more."""
+        """Return False if the daemon no longer accepts this session."""
         try:
             await self._service.read(session, "/v1/me", WhoAmI)
         except NotDone as problem:
@@ -60,18 +60,18 @@ class SigningIn:
         return True
 
     async def show(self, request: Request) -> Response:
-        """Show the page to sign in."""
+        """Show the sign-in page."""
         code, back = request.query_params.get("code", ""), request.query_params.get("back", "")
         name, problems = "", tuple[Problem, ...]()
         if code:
             try:
                 name = (await self._service.sign_in(SignInRequest(code=code, only_look=True))).name
-            except NotDone as refused:  # people can use a password instead
+            except NotDone as refused:  # the user can sign in with a password instead
                 code, problems = "", refused.problems
         return self._screen.render("sign-in.html", 200, code=code, problems=problems, name=name, back=back, typed={})
 
     async def sign_in(self, request: Request) -> Response:
-        """Begin a session, or say why not."""
+        """Start a session, or show the error."""
         if not same_origin(request):
             return self._screen.render("refused.html", 403, problems=())
         form = await read_form(request)
@@ -104,7 +104,7 @@ class SigningIn:
 
 
 def session_of(request: Request) -> str:
-    """Return the text of the browser's session, or an empty text if the browser has sent no cookie."""
+    """Return the browser's session token, or "" if it sent no cookie."""
     cookie = request.cookies.get(COOKIE, "")
     return session_text(cookie, _address_of(request)) if cookie else ""
 
@@ -114,10 +114,10 @@ def _address_of(request: Request) -> str:
 
 
 async def _typed(request: Request) -> dict[str, str]:
-    """Return what somebody has typed in the form of a request."""
+    """Return the user's input from the request's form."""
     return {name: value for name, value in (await read_form(request)).items() if name not in NEVER_KEPT}
 
 
 def _is_own_path(path: str) -> bool:
-    """Return True if the path leads to a page of this console. Browsers read a backslash as a slash."""
+    """Return True if the path is local to this console. Browsers treat a backslash as a slash."""
     return path.startswith("/") and not path.startswith("//") and "\\" not in path

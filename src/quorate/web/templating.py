@@ -1,4 +1,4 @@
-"""Prepare the templates of the console and of reports."""
+"""Sets up the Jinja environment for the console and for reports."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ _BIDI: Final = (0x061C, 0x200E, 0x200F, *range(0x202A, 0x202F), *range(0x2066, 0
 _INVISIBLE: Final = {
     code: f"\\u{code:04x}" for code in (*range(0x20), *range(0x7F, 0xA0), *_BIDI) if chr(code) not in "\t\n\r"
 }
-"""Control characters. In a name or a reason, they could hide text, or turn round the words after it."""
+"""Escapes for control and bidi characters. In a name or reason, they could hide text or reverse what follows."""
 
 
 def _visible(value: object) -> object:
-    """Return what a template writes, with control characters as text."""
+    """Escape control characters in a template's output."""
     return value.translate(_INVISIBLE) if type(value) is str else value
 
 
 def make_templates() -> Environment:
-    """Return the templates. What they write is safe HTML, and a missing value is an error."""
+    """Return the Jinja environment. It autoescapes HTML, and an undefined value is an error."""
     templates = Environment(
         loader=PackageLoader("quorate.web"),
         autoescape=True,

@@ -1,4 +1,4 @@
-"""Write the report of a validation as one HTML file, which needs no other files and can be printed."""
+"""Renders a validation report as one self-contained, printable HTML file."""
 
 from __future__ import annotations
 

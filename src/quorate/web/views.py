@@ -1,7 +1,7 @@
-"""Views of the cluster that every page shows.
+"""Caches the cluster views that every page shows.
 
-Hundreds of pages can be open, and some views of a large cluster take the service seconds. So each view is asked for
-only once for all pages, and again only after the database has changed.
+Hundreds of pages can be open, and some views of a large cluster take the daemon seconds. So each view is fetched once
+for all pages, and again only after the store has changed.
 """
 
 from __future__ import annotations
@@ -18,36 +18,36 @@ from quorate.web.service import NotDone, Service
 
 V = TypeVar("V", bound=Value)
 OLDEST_S: Final = 10.0
-"""A view is asked for again after this time, because some parts of it also change without the database."""
+"""Maximum age of a cached view, because parts of it change without a change in the store."""
 FIRST_WAIT_S: Final = 2.0
-"""How long a page waits for a view that it can do without. On a busy machine, a worker needs longer to start."""
+"""How long a page waits for an optional view. On a busy machine, a worker takes longer than this to start."""
 
 
 class _Kept(MutableState):
     position: tuple[int, int]
-    """The generation and revision of the database to which the view belongs."""
+    """The store generation and revision that the view reflects."""
     answer: asyncio.Task[Value]
     ended_s: float = 0.0
     renewal_failed: bool = False
 
     @property
     def has_answer(self) -> bool:
-        """True if the service has answered."""
+        """True if the daemon has responded."""
         return self.answer.done() and not self.answer.cancelled() and self.answer.exception() is None
 
 
 class Views:
-    """Keeps the views that every page shows. `renewed` is called when the pages should ask for them again."""
+    """Caches the views that every page shows. `renewed` is called when pages should reload them."""
 
     def __init__(self, service: Service, budgets: Budgets, renewed: Callable[[], None]) -> None:
         self._service, self._budgets, self._renewed = service, budgets, renewed
         self._kept: dict[Key, _Kept] = {}
         self._renewals: dict[Key, _Kept] = {}
-        """Slow views that are being asked for, while the pages still show the former ones."""
+        """Slow views that are being refreshed while pages still show the previous ones."""
         self._timers: dict[Key, asyncio.TimerHandle] = {}
 
     async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
-        """Return a view. `me` is the service's answer about the person, which also says how new its data are.
+        """Return a view. `me` is the daemon's response about the user, and tells how fresh its data is.
 
         Raises NotDone.
         """
@@ -64,10 +64,10 @@ class Views:
                 del self._kept[key]
             if problem.status != 403:
                 raise
-            return await self._service.read(session, path, kind, **query)  # the session of another person has ended
+            return await self._service.read(session, path, kind, **query)  # another user's session has expired
 
     async def read_slow(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
-        """Return a view for which nobody should wait, even if it is older than the present state. Raises NotDone."""
+        """Return a slow view without waiting, even if it is stale, and refresh it. Raises NotDone."""
         key, kept = (path,), self._kept.get((path,))
         if kept is None or not kept.has_answer:
             return await self.read(session, me, path, kind)
@@ -80,11 +80,11 @@ class Views:
         return cast("V", kept.answer.result())
 
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
-        """Like `read_slow`, but return None if the first request times out or the last request has failed."""
+        """Like `read_slow`, but return None if the first request times out or the last one failed."""
         try:
             async with asyncio.timeout(FIRST_WAIT_S):
                 if (first := self._kept.get((path,))) is not None:
-                    await asyncio.wait([first.answer])  # a change of the cluster must not start it again
+                    await asyncio.wait([first.answer])  # a cluster change must not restart the request
                 found = await self.read_slow(session, me, path, kind)
                 return None if first is not None and first.renewal_failed else found
         except TimeoutError:
@@ -95,14 +95,14 @@ class Views:
         return None
 
     def close(self) -> None:
-        """End all requests."""
+        """Cancel all requests."""
         for timer in self._timers.values():
             timer.cancel()
         for kept in (*self._kept.values(), *self._renewals.values()):
             kept.answer.cancel()
 
     def _renew_later(self, key: Key) -> None:
-        """Let the pages ask again as soon as the view may be asked for again."""
+        """Make the pages reload as soon as the view's budget allows it."""
 
         def renew() -> None:
             del self._timers[key]
@@ -142,7 +142,7 @@ def _is_current(kept: _Kept, me: WhoAmI) -> bool:
 
 
 def position_of(me: WhoAmI) -> tuple[int, int]:
-    """Return the generation and revision of the database that the service knows."""
+    """Return the store generation and revision that the daemon has seen."""
     return (me.as_of.generation, me.as_of.revision) if me.as_of is not None else (0, 0)
 
 

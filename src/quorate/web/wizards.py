@@ -1,6 +1,6 @@
-"""The assistants of the console. They ask one question after the other, and change nothing before the last step.
+"""The console's wizards. They collect input step by step, and change nothing before the last step.
 
-The pages keep no state: each page contains all former answers, so nothing that somebody has typed is lost.
+The pages are stateless: each one carries all previous answers, so no input is lost.
 """
 
 from __future__ import annotations
@@ -40,19 +40,19 @@ SERVICE: Final = "/make/service"
 STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")
 
 OWNERS: Final = frozenset({"possible_owners", "preferred_owners"})
-"""The settings that follow from the choice of nodes."""
+"""The settings that are derived from the choice of nodes."""
 TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
-"""For each template that asks for a type: how the names of these types begin."""
+"""The name prefix of the resource types, for each template that asks for a type."""
 
 
 class Wizards:
-    """Answers the pages of the assistants."""
+    """Handles the wizard pages."""
 
     def __init__(self, service: Service, dialogs: Dialogs, show: Show) -> None:
         self._service, self._dialogs, self._show = service, dialogs, show
 
     async def make_service(self, session: str, summary: ClusterSummary, answers: Mapping[str, str]) -> Response:
-        """Show a step of the assistant that makes a service highly available, or make the service."""
+        """Show a step of the wizard that makes a service highly available, or create the service."""
         nodes = tuple(node.name for node in summary.status.nodes)
         answers = _with_exclusions(answers, nodes)
         step, template = _step(answers), template_of(answers)
@@ -73,13 +73,13 @@ class Wizards:
                 self._check(session, answers), self._ask_nodes(session, resources_of(answers))
             )
         if step == 2 and not answers.get("name"):
-            problems = ()  # nobody has answered the first question yet
+            problems = ()  # the first field has not been filled in yet
         elif step > 1:
             problems = (*answer_problems(template, answers), *problems)
         names = {question.name for question in template.questions}
-        at_field = {one.where.rpartition(".")[2]: one for one in reversed(problems)}  # the first one says most
+        at_field = {one.where.rpartition(".")[2]: one for one in reversed(problems)}  # the first problem wins
         if step == 3 and has_errors(one for one in problems if not OWNERS.intersection(one.where.split("."))):
-            step = 2  # the settings must be right first
+            step = 2  # the settings must be valid first
         resources = resources_of(answers) if answers.get("name") else ()
         order = {one.name: number for number, one in enumerate(reversed(resources))}
         page = self._show(
@@ -112,8 +112,8 @@ class Wizards:
             commands=(command_of(answers),) if answers.get("name") else (),
             file=file_of(answers) if answers.get("name") else "",
         )
-        # The answer to a form can only be shown again, by the Back button, if the browser may keep it.
-        # But no browser may keep a password.
+        # The Back button can only redisplay the response to a form if the browser may cache it. But a page with a
+        # password must never be cached.
         if not any(answers.get(one.name) for known in TEMPLATES for one in known.questions if one.is_secret):
             page.headers["cache-control"] = "private, no-cache"
         return page
@@ -121,10 +121,7 @@ class Wizards:
     async def choose_quorum(
         self, session: str, summary: ClusterSummary, here: str, key: str, answers: Mapping[str, str]
     ) -> Response | None:
-        """Show the quorum choices, or the dialog of the choice `key`.
-
-        Return None if no choice has this name.
-        """
+        """Show the quorum choices, or the dialog for the choice `key`. Return None if there is no such choice."""
         nodes = len(summary.status.nodes)
         if not key:
             return self._show(
@@ -136,7 +133,7 @@ class Wizards:
         return await self._dialogs.answer(session, summary, quorum_dialog(here, choice, answers), answers)
 
     async def add_node(self, session: str, summary: ClusterSummary, *, wants_token: bool) -> Response:
-        """Show how a machine joins. With `wants_token`, create a token for it."""
+        """Show how to join a machine. With `wants_token`, create a token for it."""
         token, problems = None, tuple[Problem, ...]()
         if wants_token:
             try:
@@ -147,7 +144,7 @@ class Wizards:
         return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
 
     async def _installed(self, session: str, template: str) -> tuple[str, ...]:
-        """Return the units or agents of this node, if the template asks for one."""
+        """Return this node's systemd units or OCF agents, if the template asks for one."""
         if template not in TYPE_PREFIXES:
             return ()
         prefix = TYPE_PREFIXES[template]
@@ -155,10 +152,9 @@ class Wizards:
         return tuple(name.removeprefix(prefix) for name in found.types if name.startswith(prefix))
 
     async def _ask_nodes(self, session: str, resources: Iterable[NewResource]) -> Findings:
-        """Ask the nodes if they have what the resources need.
+        """Run the preflight checks for the resources on the nodes.
 
-        A resource whose settings are not complete yet has no findings, and neither has one that the person may not
-        create.
+        A resource has no findings if its settings are incomplete, or if the user may not create it.
         """
 
         async def ask(resource: NewResource) -> CanRunAnswer | None:
@@ -170,7 +166,7 @@ class Wizards:
         return findings_of(filter(None, await asyncio.gather(*map(ask, resources))))
 
     async def _check(self, session: str, answers: Mapping[str, str]) -> tuple[tuple[Problem, ...], Preview | None]:
-        """Return the problems with the answers so far, and what the changes would do."""
+        """Return the problems with the answers so far, and the preview of the changes."""
         body = SeveralChanges(changes=changes_of(answers, resources_of(answers)))
         try:
             answer = await self._service.change(session, "POST", "/v1/changes", body, preview="true")
@@ -185,8 +181,8 @@ def _step(answers: Mapping[str, str]) -> int:
 
 
 def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mapping[str, str]:
-    """Return the answers after somebody has excluded nodes that lack something. This answers the question of step 3."""
-    if not answers.get("exclude"):  # a replicated disk names its nodes, also if none is excluded
+    """Return the answers with the excluded nodes applied. This also answers step 3."""
+    if not answers.get("exclude"):  # a replicated disk names its nodes even if none is excluded
         return {**{NODE + node: "" for node in nodes if answers.get("replicated")}, **answers}
     excluded = answers["exclude"].split(",")
     chosen = {f"{NODE}{node}": answers.get(f"{NODE}{node}", "") for node in nodes}
@@ -226,6 +222,6 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
 
 
 def _kept(answers: Mapping[str, str], shown: set[str]) -> dict[str, str]:
-    """Return the answers that the next page must contain in hidden fields, because it does not show them."""
+    """Return the answers that the next page does not show, and must carry in hidden fields."""
     left_out = {"step", "shown", "exclude", "back_to", "do", "seen", "own_text", "reason", *shown}
     return {name: value for name, value in answers.items() if name not in left_out}

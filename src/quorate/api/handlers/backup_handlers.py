@@ -1,4 +1,4 @@
-"""Handlers for the routes of backup, restore and history."""
+"""Handlers for backup, restore and history."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from quorate.schema.history import PastChanges
 
 
 async def take_backup(call: Call[BackupRequest]) -> BackupArchive:
-    """Return the whole cluster database as an archive, as of one revision.
+    """Return the whole cluster database as an archive, at one revision.
 
-    Secrets are included only if the request has a key that was made from a pass phrase.
+    Secrets are included only if the request has a key derived from a passphrase.
     """
     await execute(call.context, backup.record_backup, call.change_context())
     keys = read_keyring_text(call.body.key) if call.body.pass_phrase is not None else None
@@ -34,9 +34,9 @@ async def restore(call: Call[RestoreRequest]) -> RestoreAnswer:
 
 
 async def list_history(call: Call[NoInput]) -> PastChanges:
-    """List past changes, the newest first. `object` is the name or id of an object.
+    """List past changes, newest first. `object` is the name or id of an object.
 
-    With `text`, list only the changes whose author, object, reason or values contain all its words.
+    With `text`, list only changes whose author, object, reason or values contain all of its words.
     """
     about, text = call.query.get("object", ""), call.query.get("text", "")
     return await history_reading.list_history(call.context, call.part, about, text)

@@ -1,4 +1,4 @@
-"""Handlers for the question if the nodes could run a resource that does not exist yet."""
+"""Handlers for preflight checks: could the nodes run a resource that does not exist yet?"""
 
 from __future__ import annotations
 
@@ -28,20 +28,20 @@ from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest
 
 FIRST_ANSWER_LIMIT_S: Final = 2.0
-"""The longest wait for the first answer, in seconds. A busy machine needs a second to start the process for it."""
+"""Timeout for the first response, in seconds. A busy machine needs a second to start the check process."""
 OTHERS_LIMIT_S: Final = 1.0
-"""So many seconds after the first answer, nobody waits for the other nodes any more."""
+"""How long to wait for the other nodes after the first response, in seconds."""
 ATTEMPTS: Final = 3
-"""So often a change asks a node that does not answer in time."""
+"""How many times a change queries a node that times out."""
 
 
 async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
-    """Ask all possible owners if they could run a resource that does not exist yet.
+    """Check whether the possible owners could run a resource that does not exist yet.
 
-    Nothing is changed. Only the nodes that are up are asked.
+    Nothing is changed. Only nodes that are up are queried.
     """
     context, request = call.context, call.body
-    await in_thread(context.types.why_unusable, request.type)  # reads the type again
+    await in_thread(context.types.why_unusable, request.type)  # reloads the type
     question, asked = checks.question_about(context, request)
     return checks.show_checks(context, request, question, await _ask_nodes(call, question, asked))
 
@@ -49,7 +49,7 @@ async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
 async def objections_to_values(
     call: Call[Any], type_name: str, given: Mapping[str, PropertyValue], present: ResourceSpec | None
 ) -> list[Problem]:
-    """Let all possible owners try the properties of a new or changed resource, if its type can do that."""
+    """Validate a new or changed resource's properties on all possible owners, if its type supports that."""
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
     if manifest is None or not manifest.tries_values or (values := tried_values(manifest, given, present)) is None:
         return []
@@ -61,13 +61,13 @@ async def objections_to_values(
 
 
 async def objections_to_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
-    """Return an error for each check that the nodes of a new pair of replicas fail. Its first start writes to disks."""
+    """Return an error for each failed preflight check of a new replica pair. Its first start writes to disks."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
         return []
     try:
         question, asked = checks.question_about(call.context, new)
-    except Refused:  # the change reports what is wrong with the request
+    except Refused:  # the change itself reports the invalid request
         return []
     answers = await _ask_nodes(call, replace(question, is_patient=True), asked)
     failed = [one for one in checks.show_checks(call.context, new, question, answers).checks if not one.passed]
@@ -99,17 +99,17 @@ async def _ask_nodes(
 async def objections_of_nodes(
     call: Call[Any], new: CanRunRequest, objections: Sequence[Problem] = ()
 ) -> Sequence[Problem]:
-    """Return an error if a new resource needs a systemd unit that no possible owner has, otherwise `objections`.
+    """Return an error if no possible owner has the new resource's systemd unit, otherwise `objections`.
 
-    `objections` has what is missing on this node. The other nodes are asked only if something is missing here, or if
-    this node need not be a possible owner.
+    `objections` lists what is missing on this node. Other nodes are queried only if something is missing here, or if
+    this node may not be a possible owner.
     """
     unit = unit_of(new.type)
     if not unit or has_errors(objections) or not (objections or new.possible_owners):
         return objections
     try:
         answer = await can_run(replace(call, body=new))
-    except Refused:  # the change reports what is wrong with the request
+    except Refused:  # the change itself reports the invalid request
         return objections
     nowhere = {one.code: one.what for one in answer.checks if not one.passed_on and not answer.silent}
     if "unit_exists" in nowhere:
@@ -120,7 +120,7 @@ async def objections_of_nodes(
 
 
 async def running_copies(call: Call[Any], new: CanRunRequest) -> Copies:
-    """Ask all nodes that are up if a new resource runs there already. Ask only if it must not run twice."""
+    """Return where a new resource is already running. Nodes are queried only if it must not run twice."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
         return Copies()
@@ -128,7 +128,7 @@ async def running_copies(call: Call[Any], new: CanRunRequest) -> Copies:
     for _ in range(ATTEMPTS):
         try:
             answer = await can_run(replace(call, body=replace(new, possible_owners=())))
-        except Refused:  # the change reports what is wrong with the request
+        except Refused:  # the change itself reports the invalid request
             return Copies()
         found_on.update(node for one in answer.checks if one.code == NOT_RUNNING for node in one.failed_on)
         silent = tuple(node for node in answer.silent if silent is None or node in silent)
@@ -140,7 +140,7 @@ async def running_copies(call: Call[Any], new: CanRunRequest) -> Copies:
 async def _answers_in_time(
     questions: Mapping[int, Coroutine[object, object, NodeAnswer | None]], first_limit_s: float, others_limit_s: float
 ) -> dict[int, NodeAnswer | None]:
-    """Return the answer of each node, or None for a node that does not answer in time."""
+    """Return each node's response, or None for a node that times out."""
     loop = asyncio.get_running_loop()
     tasks = {
         node: start_task(question, f"question to node {node}", raises=Exception) for node, question in questions.items()
@@ -158,7 +158,7 @@ async def _answers_in_time(
 
 
 async def node_can_run(call: Call[NodeQuestion]) -> NodeAnswer:
-    """Ask one node if it could run a resource that does not exist yet. Nothing is changed."""
+    """Check whether one node could run a resource that does not exist yet. Nothing is changed."""
     context = call.context
     name = node_name(context.view, context.node)
     answer = await context.check_node(replace(call.body, node=name))

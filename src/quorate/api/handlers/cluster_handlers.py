@@ -1,4 +1,4 @@
-"""Handlers for routes of the cluster, quorum, resources and fence devices that are more than one command or query."""
+"""Handlers for cluster, quorum, resource and fence device routes that need more than one call."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
 
 @one_change
 async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
-    """Set properties of the cluster. A caller that waits gets the answer when the cluster's own address is online."""
+    """Set cluster properties. A waiting caller gets the response when the cluster's virtual IP is online."""
     has_address = any(find_common((ADDRESS,), name) is not None for name in call.body.properties)
     answer = await call.run_change(
         lambda view, change_context: cluster.change_cluster(view, call.body, change_context),
@@ -68,7 +68,7 @@ async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
 
 
 async def use_given_certificate(call: Call[GivenCertificate]) -> ChangeResponse:
-    """Use a certificate of the site at the cluster's own address."""
+    """Use a site-provided certificate for the cluster's virtual IP."""
     if not call.context.signer.belong_together(call.body.certificate, call.body.key):
         raise Refused([error("site_certificate_unusable", where="certificate")])
     return await call.run_change(
@@ -79,14 +79,14 @@ async def use_given_certificate(call: Call[GivenCertificate]) -> ChangeResponse:
 async def stop_cluster(call: Call[NoInput]) -> ChangeResponse:
     """Stop every node of the cluster.
 
-    A caller that waits gets the answer when all nodes have left. If the node that answers must end earlier, its answer
-    names the nodes that are still up.
+    A waiting caller gets the response when all nodes have left. If the responding node must exit earlier, the response
+    lists the nodes that are still up.
     """
     return _with_who_is_up(call.context, await call.run_change(cluster_stop.stop_cluster, cluster_stop.all_nodes_left))
 
 
 async def destroy_cluster(call: Call[DestroyRequest]) -> ChangeResponse:
-    """Stop every node and destroy the cluster. A caller that waits gets the same answer as for `stop_cluster`."""
+    """Stop every node and destroy the cluster. A waiting caller gets the same response as for `stop_cluster`."""
 
     def destroy(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
         return cluster_stop.destroy_cluster(view, call.body, change_context)
@@ -95,18 +95,18 @@ async def destroy_cluster(call: Call[DestroyRequest]) -> ChangeResponse:
 
 
 def _with_who_is_up(context: Context, changed: ChangeResponse) -> ChangeResponse:
-    """Add to the answer which nodes are still up, if not all nodes have left in time."""
+    """Add the nodes that are still up to the response, if the wait timed out."""
     return replace(changed, problems=cluster_stop.still_up(context.view)) if changed.outcome == "pending" else changed
 
 
 async def would_hold(call: Call[NoInput]) -> LossAnswer:
-    """Check if the quorum would survive without the nodes in `without` (names separated by commas). Change nothing."""
+    """Check whether quorum would survive losing the nodes in `without` (comma-separated). Nothing is changed."""
     names = tuple(call.query.get("without", "").split(","))
     return quorum.would_hold(call.context, names)
 
 
 async def set_quorum(call: Call[QuorumRequest]) -> ChangeResponse:
-    """Set another quorum model while the cluster runs."""
+    """Change the quorum model while the cluster is running."""
     kind, path = quorum_setting.requested_storage(call.body)
     usable = path.startswith("/") or kind in LIGHT_KINDS
     usable = usable or (kind == "witness" and not quorum_setting.witness_form_problems(path))
@@ -118,19 +118,19 @@ async def set_quorum(call: Call[QuorumRequest]) -> ChangeResponse:
 
 
 async def list_incidents(call: Call[NoInput]) -> IncidentList:
-    """List the incidents (failures that moved groups), the newest first."""
+    """List incidents (failures that moved groups), newest first."""
     return incidents.list_incidents(call.context, call.part, call.query.get("group", ""))
 
 
 async def list_availability(call: Call[NoInput]) -> AvailabilityList:
-    """Show for each group how long it worked in a month, and why it did not work."""
+    """Show each group's uptime in a month, and the causes of its downtime."""
     return await availability.list_availability(call.context, call.query.get("month"))
 
 
 async def list_properties(call: Call[NoInput]) -> PropertyList:
-    """List properties, each with its value, its effective value and the source of this value.
+    """List properties with their configured value, their effective value and its source.
 
-    `kind` selects a class of objects, and `object` selects one object.
+    `kind` selects a kind of object, and `object` selects one object.
     """
     context, kind, name = call.context, call.query.get("kind", ""), call.query.get("object", "")
     numerous = await in_thread(properties.numerous_properties, copy_context(context, context.types), kind, name)
@@ -138,13 +138,13 @@ async def list_properties(call: Call[NoInput]) -> PropertyList:
 
 
 async def can_depend(call: Call[NoInput]) -> DependencyAnswer:
-    """Check if a resource can depend on the resource in `on`. Change nothing."""
+    """Check whether a resource can depend on the resource in `on`. Nothing is changed."""
     context, other = call.context, call.query.get("on", "")
     return dependency_changes.can_depend(context.view, call.name, other, call.change_context())
 
 
 async def remove_checkpoint(call: Call[NoInput]) -> ChangeResponse:
-    """Remove a checkpoint from a resource. `path` is the path of its file or folder."""
+    """Remove a checkpoint from a resource. `path` is its file or directory."""
     path = call.query.get("path", "")
     return await call.run_change(
         lambda view, change_context: checkpoints.remove_checkpoint(view, call.name, path, change_context)
@@ -152,7 +152,7 @@ async def remove_checkpoint(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def create_device(call: Call[NewFenceDevice]) -> ChangeResponse:
-    """Create a fence device. The cluster uses the device at once."""
+    """Create a fence device. The cluster uses it immediately."""
     installed = call.context.agents.has(call.body.agent)
     return await call.run_change(
         lambda view, change_context: fence_devices.create_device(view, call.body, installed, change_context)

@@ -1,4 +1,4 @@
-"""Handlers for the routes of configuration files: export, compare and apply."""
+"""Handlers for configuration files: export, compare and apply."""
 
 from __future__ import annotations
 
@@ -38,13 +38,16 @@ from quorate.schema.configuration import Configuration, ConfigurationDifference,
 from quorate.wire.configuration_file import FileContent, write_file
 
 MAX_PLANS: Final = 20
-"""How often the plan for a file is made again because objects in it were changed meanwhile."""
+"""Maximum attempts to plan a file whose objects are changed concurrently."""
 TURN_LIMIT_S: Final = 300.0
-"""The longest wait for the plans of other files."""
+"""Timeout for the plan lock, which is held while another file is applied."""
 
 
 async def export_file(call: Call[NoInput]) -> ConfigurationText:
-    """Return the configuration of the cluster as a file that people can edit. With `managed_by`, only its objects."""
+    """Export the cluster's configuration as an editable file.
+
+    With `managed_by`, export only objects with that label.
+    """
     context, view = call.context, call.context.view
     if view.cluster is None:
         raise not_formed(context)
@@ -73,7 +76,7 @@ async def compare_file(call: Call[ConfigurationRequest]) -> ConfigurationDiffere
 
 
 async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
-    """Make the cluster as a configuration file says: everything or nothing, with one entry in the history."""
+    """Apply a configuration file atomically, with one entry in the history."""
     if call.made is not None:
         return await call.run_change(_use_once(Change((), (), call.made.answer)))
     context = call.context
@@ -101,7 +104,7 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
 
 
 async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> ChangeResponse:
-    """Apply one file at a time, because each commit makes all other plans outdated."""
+    """Apply one file at a time, because each commit invalidates all other plans."""
     try:
         async with asyncio.timeout(TURN_LIMIT_S):
             await call.context.plan_lock.acquire()
@@ -117,9 +120,9 @@ async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, c
 
 
 async def _copies(call: Call[ConfigurationRequest], wanted: Configuration) -> dict[str, Copies]:
-    """Return where the new resources of a file run already, by `GROUP/NAME`.
+    """Return where the file's new resources are already running, by `GROUP/NAME`.
 
-    Groups that stay offline are left out: an imported file is applied while the old cluster still runs them.
+    Groups that stay offline are skipped: an imported file is applied while the old cluster still runs them.
     """
     view, found = call.context.view, dict[str, Copies]()
     for group_name, group in wanted.groups.items():
@@ -133,19 +136,19 @@ async def _copies(call: Call[ConfigurationRequest], wanted: Configuration) -> di
 
 
 def _states_reached(view: ClusterView, done: ChangeResult) -> wait.Condition:
-    """Return the condition that the groups which a file has started or stopped are online or offline."""
+    """Return the condition that every group the file started or stopped has reached its desired state."""
     groups = [one.key.removeprefix(keys.INTENT_GROUP) for one in done.objects if one.key.startswith(keys.INTENT_GROUP)]
     return wait.all_of([wait.group_as_desired(view, group) for group in groups])
 
 
 class _PlanOutdated(Exception):
-    """Raised if the configuration was changed before the plan could be written."""
+    """Raised if the configuration changed before the plan was committed."""
 
 
 async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> Change[ChangeResult]:
-    """Return the change that the file asks for. Raise Refused with all problems.
+    """Return the transaction that applies the file. Raise Refused with all problems.
 
-    For hundreds of new groups, this takes seconds. Therefore a worker does it, on a copy of the replica.
+    This takes seconds for hundreds of new groups, so a worker does it on a copy of the cache.
     """
     context = call.context
     lent = replace(
@@ -168,7 +171,7 @@ def _make_plan(
 
 
 def _use_once(planned: Change[ChangeResult]) -> Command:
-    """Return a command that makes a planned change, and raises _PlanOutdated if it must run again."""
+    """Return a command that returns the planned change once, and raises _PlanOutdated on a retry."""
     plans = [planned]
 
     def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
@@ -181,6 +184,6 @@ def _use_once(planned: Change[ChangeResult]) -> Command:
 
 
 def _with_lines(content: FileContent, problems: Iterable[Problem]) -> tuple[Problem, ...]:
-    """Return the problems with their lines in the file, in the order of the file."""
+    """Return the problems with their line numbers, in file order."""
     ordered = sorted(problems, key=lambda one: content.line(one.where))
     return tuple(replace(one, where=content.place(one.where)) for one in ordered)

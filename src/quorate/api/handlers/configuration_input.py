@@ -1,4 +1,4 @@
-"""Turns the text of a configuration file into typed values, and reports all problems at once, each with its line."""
+"""Parses a configuration file into typed values, and reports all problems with their line numbers."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ V = TypeVar("V", bound=Value)
 
 
 def read_configuration(text: str) -> tuple[Configuration, FileContent]:
-    """Return the configuration in a file, and its content with the lines of all values and all problems.
+    """Parse a configuration file. Return the configuration, and the raw content with lines and problems.
 
-    Parts with problems are left out of the configuration, so that the other parts can be checked, too. Raise Refused if
-    the rest of the file cannot be read after a problem.
+    Invalid parts are left out of the configuration, so that the rest can still be checked. Raise Refused if a problem
+    makes the rest of the file unreadable.
     """
     content = read_file(text)
     if not content.is_whole:
@@ -61,20 +61,20 @@ def read_configuration(text: str) -> tuple[Configuration, FileContent]:
         },
     }
     rest = {name: value for name, value in data.items() if name not in sections}
-    marked = Configuration(managed_by=str(data.get("managed_by") or ""))  # the mark counts even if a section is unknown
+    marked = Configuration(managed_by=str(data.get("managed_by") or ""))  # keep the label despite unknown sections
     made = replace(reader.entry(Configuration, rest, "") or marked, **sections)
     content.problems += reader.problems
     return made, content
 
 
 class _Reader:
-    """Reads the parts of a file, and collects their problems."""
+    """Parses the sections of a file and collects their problems."""
 
     def __init__(self) -> None:
         self.problems: list[Problem] = []
 
     def maps(self, section: object, path: str) -> list[tuple[str, dict[str, Any], str]]:
-        """Return the objects of a section with their names and paths. An object without content is an empty map."""
+        """Return the name, content and path of each object in a section. An empty object is an empty dict."""
         if not isinstance(section, dict | None):
             self._expected(path, "the names of objects, each with a colon")
             return []
@@ -87,14 +87,14 @@ class _Reader:
         return found
 
     def entries(self, kind: type[V], section: object, path: str) -> dict[str, V]:
-        """Return the objects of a section, without those that have problems."""
+        """Return the valid objects of a section."""
         found = ((name, self.entry(kind, entry, place)) for name, entry, place in self.maps(section, path))
         return {name: entry for name, entry in found if entry is not None}
 
     def entry(self, kind: type[V], entry: Mapping[str, Any], path: str) -> V | None:
-        """Return an object, or None if it has problems.
+        """Return an object, or None if it is invalid.
 
-        If this kind of object has settings, everything that is no field of its own is a setting.
+        If this kind of object has settings, every key that is not one of its fields is a setting.
         """
         fields = dict(entry)
         if "settings" in kind.__struct_fields__:
@@ -112,7 +112,7 @@ class _Reader:
             return None
 
     def settings(self, given: object, path: str) -> Settings:
-        """Return settings. A value is a text, a number, true, false, null, or a list of them."""
+        """Return settings. A value is a string, a number, true, false, null, or a list of these."""
         if not isinstance(given, dict):
             self._expected(path, "settings, one on each line below its name")
             return {}
@@ -128,9 +128,9 @@ class _Reader:
 
 
 def _with_texts(entry: dict[str, Any]) -> dict[str, Any]:
-    """Return a fence device whose plugs and parameters are texts, because people write numbers without quotes.
+    """Convert a fence device's plugs and parameters to strings, because users write numbers unquoted.
 
-    Its times can have units.
+    Also parse durations that have units.
     """
 
     def text(value: object) -> object:

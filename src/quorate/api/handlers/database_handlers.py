@@ -1,4 +1,4 @@
-"""The handler for backups and restores of a database."""
+"""The handler for backing up and restoring a user's database."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from quorate.model.resources.node_values import values_on
 
 
 async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
-    """Begin a backup, a restore or a question about them on one node, or return the state of this job.
+    """Start a backup, a restore or a backup query on one node, or return the state of that job.
 
-    A restore only makes a new folder. The database uses it after an adoption.
+    A restore only creates a new directory. The database uses it once it is adopted.
     """
     context, request = call.context, call.body
     spec = database_of(context.view, request.group)

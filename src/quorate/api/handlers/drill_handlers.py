@@ -1,4 +1,4 @@
-"""Answers requests for drills."""
+"""Handlers for drills."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from quorate.schema.drills import NewDrill
 
 
 async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
-    """Cause a failure on purpose, if no group would stay offline.
+    """Inject a failure, provided that no group would stay offline.
 
     A preview shows the effects of the failure. Its warnings say why the drill would be refused now.
     """
-    found = [] if call.made is not None else await _objections(call)  # a drill that was requested is not judged again
+    found = [] if call.made is not None else await _objections(call)  # a committed drill is not checked again
     if found and not call.is_preview:
         raise Refused(found)
     return await call.run_change(
@@ -32,7 +32,7 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
 
 
 async def _objections(call: Call[NewDrill]) -> list[Problem]:
-    """Return every reason why the drill may not begin now. A worker finds them, because the forecast takes a second."""
+    """Return every reason why the drill may not start now. Runs in a worker: the forecast takes a second."""
     context = call.context
     present, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
     drill = drills.requested_drill(present, call.body, call.change_context())

@@ -1,4 +1,4 @@
-"""Handlers for routes that start, move, maintain and destroy groups, and are more than one command."""
+"""Handlers for group and resource routes that need more than one command."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from quorate.schema.resource_types import TypeCode, TypeList, TypeView
 from quorate.schema.resources import NewResource, ResourceChange
 
 DESTROY_WAIT_S = 15.0
-"""How many seconds a group may take to go offline before it is destroyed, if the caller sets no time limit."""
+"""Default timeout for stopping a group before it is destroyed, in seconds."""
 
 
 @one_change
@@ -90,7 +90,7 @@ async def move_group(call: Call[MoveRequest]) -> ChangeResponse:
 
 @one_change
 async def maintain_resource(call: Call[MaintenanceRequest]) -> ChangeResponse:
-    """Begin or end the maintenance of a resource. During maintenance, failed health checks are ignored."""
+    """Start or end maintenance of a resource. During maintenance, failed health checks are ignored."""
     on = call.body.on
     return await call.run_change(
         lambda view, change_context: set_resource_maintenance(view, call.name, call.body, change_context),
@@ -99,9 +99,9 @@ async def maintain_resource(call: Call[MaintenanceRequest]) -> ChangeResponse:
 
 
 async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
-    """Take a group offline, then delete it with its resources.
+    """Stop a group, then delete it with its resources.
 
-    If the group does not go offline in time, nothing is deleted.
+    If the group does not stop in time, nothing is deleted.
     """
     if call.made is not None:
         return _destroyed(call.made.answer)
@@ -111,7 +111,7 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
     def take_offline(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
         deletion = [delete(keys.SPEC_GROUP + require(find_group, view, call.name).id)]
         if problems := copy_problems(view, deletion, change_context.types):
-            raise Refused(problems)  # otherwise the group would be stopped, and then not deleted
+            raise Refused(problems)  # otherwise the group would be stopped but not deleted
         return groups.group_offline(view, call.name, change_context, ignore_locked=ignore)
 
     if call.is_preview and not take_offline(call.context.view, call.change_context()).writes:
@@ -142,7 +142,7 @@ def _destroyed(done: ChangeResult) -> ChangeResponse:
 async def create_resource(call: Call[NewResource]) -> ChangeResponse:
     """Create a resource in a group."""
     types, new = call.context.types, call.body
-    await in_thread(types.why_unusable, new.type)  # reads the type again
+    await in_thread(types.why_unusable, new.type)  # reloads the type
     objections: Sequence[Problem] = ()
     if not call.flag("ignore_agent"):
         objections = await in_thread(
@@ -162,7 +162,7 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
 
 @one_change
 async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
-    """Change properties, dependencies or possible owners of a resource. A new health check is tried at once."""
+    """Change a resource's properties, dependencies or possible owners. A new health check is run immediately."""
     view, objections = call.context.view, list[Problem]()
     present = find_resource(view, call.name, [])
     if present is not None and call.body.properties and not call.flag("ignore_agent"):
@@ -187,7 +187,7 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
 
 @one_change
 async def set_properties(call: Call[SetPropertiesRequest]) -> ChangeResponse:
-    """Set properties of several objects at once, or change nothing."""
+    """Set properties of several objects atomically."""
     objections = dict[str, list[Problem]]()
     if not call.flag("ignore_agent"):
         objections = await in_thread(several.objections_of_types, call.context.view, call.context.types, call.body)
@@ -199,13 +199,13 @@ async def set_properties(call: Call[SetPropertiesRequest]) -> ChangeResponse:
 
 
 async def list_types(call: Call[NoInput]) -> TypeList:
-    """List the resource types of this node. With `text`, list every type whose name contains this text."""
+    """List this node's resource types. With `text`, list every type whose name contains it."""
     view, types = call.context.view, call.context.types
     return await in_thread(resource_types.list_types, view, types, call.query.get("text", ""))
 
 
 async def show_type(call: Call[NoInput]) -> TypeView:
-    """Show the properties of a resource type of this node."""
+    """Show the properties of one of this node's resource types."""
     return await in_thread(resource_types.show_type, call.context.view, call.context.types, call.name)
 
 
@@ -217,7 +217,7 @@ async def register_type(call: Call[TypeCode]) -> ChangeResponse:
         return registered_types.register_type(view, name, call.body, change_context)
 
     if call.made is None and not call.is_preview:
-        # A thread runs the code again, because a module that it needs may have been installed since the last attempt.
+        # Load the code again, in a thread: a module that it imports may have been installed since the last attempt.
         change_context = replace(call.change_context(), preview=True)
         if command(call.context.view, change_context).writes:
             call.context.note("info", "code of a resource type runs", author=call.author, object=name)

@@ -1,4 +1,4 @@
-"""Handlers for the routes by which machines join: tokens, and the enrolment of nodes and witness hosts."""
+"""Handlers for joining the cluster: tokens, and the enrollment of nodes and witness hosts."""
 
 from __future__ import annotations
 
@@ -30,14 +30,13 @@ from quorate.schema.tokens import NewToken, TokenRequest
 from quorate.wire.join_token import SECRET_BYTES
 
 KEYS_LIMIT_S: Final = 15.0
-"""The longest wait for the end of a replacement of the shared keys, in seconds."""
+"""Timeout for a rotation of the shared keys to finish, in seconds."""
 
 
 async def create_token(call: Call[TokenRequest]) -> NewToken:
-    """Create a token, with which one machine can join the cluster once."""
+    """Create a single-use token that lets one machine join the cluster."""
     context = call.context
-    # A token contains the fingerprint of the certificate authority. If the authority is about to be replaced, a token
-    # with the old fingerprint would be useless.
+    # A token contains the CA's fingerprint, so it would be useless if the CA is about to be replaced.
     if await wait_for(context, keys_settled, KEYS_LIMIT_S) != "done":
         raise TemporarilyRefused(Refused([error("token_must_wait", where="cluster")]))
     secret, fingerprint = context.entropy(SECRET_BYTES), context.signer.fingerprint()
@@ -51,7 +50,7 @@ async def create_token(call: Call[TokenRequest]) -> NewToken:
 
 
 async def revoke_token(call: Call[NoInput]) -> ChangeResponse:
-    """Revoke a join token. The path contains the id of the token, or the first characters of the id."""
+    """Revoke a join token. The path contains the token's id or a prefix of it."""
     if call.made is not None:
         done = call.made.answer
     else:
@@ -66,7 +65,7 @@ async def revoke_token(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def join(call: Call[EnrolmentRequest]) -> EnrolmentAnswer:
-    """Let a machine join as a node. The request needs a token, but no client certificate."""
+    """Join a machine as a node. The request needs a token, but no client certificate."""
     context = call.context
     key = enrolment.token_key(call.body.secret)
     key_hash = context.signer.request_key_hash(call.body.certificate_request)
@@ -85,7 +84,7 @@ async def join(call: Call[EnrolmentRequest]) -> EnrolmentAnswer:
 
 
 async def join_as_witness(call: Call[WitnessRequest]) -> WitnessAnswer:
-    """Let a machine join as a witness host. The request needs a token, but no client certificate."""
+    """Join a machine as a witness host. The request needs a token, but no client certificate."""
     context = call.context
     key = enrolment.token_key(call.body.secret)
     key_hash = context.signer.request_key_hash(call.body.certificate_request)
@@ -111,7 +110,7 @@ async def join_as_witness(call: Call[WitnessRequest]) -> WitnessAnswer:
 
 
 async def renew_witness_keys(call: Call[WitnessKeysRequest]) -> WitnessKeys:
-    """Issue a certificate with the present keys to a witness host. The host is identified by its public key."""
+    """Issue a witness host a certificate signed with the current keys. The host is identified by its public key."""
     context, request = call.context, call.body.certificate_request
     key_hash = context.signer.request_key_hash(request)
 
@@ -125,9 +124,9 @@ async def renew_witness_keys(call: Call[WitnessKeysRequest]) -> WitnessKeys:
 
 
 async def compare_witness_log(call: Call[WitnessLog]) -> WitnessLog:
-    """Return the newest log position that this node knows of the database member on the witness host.
+    """Return the newest log position that this node knows for the witness host's etcd member.
 
-    The answer does not need the database, because the database may need the vote of this member.
+    This works without the cluster database, which may need that member's vote.
     """
     log, context = MemberLog(call.body.member, call.body.last_entry), call.context
     note = call.body.in_use and witnesses.is_used_witness(context.view, call.caller.key)

@@ -1,4 +1,4 @@
-"""Handlers for routes of nodes that are more than one command or query."""
+"""Handlers for node routes that need more than one command or query."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ from quorate.schema.nodes import ConfirmOffRequest, EvictRequest
 
 
 async def shared_keys(call: Call[NoInput]) -> KeysAnswer:
-    """Return the keys that all nodes share, to a node that was off when these keys were replaced.
+    """Return the cluster's shared keys to a node that was down when they were rotated.
 
-    If the calling node was evicted, tell it that it was evicted, and return no keys.
+    An evicted node gets no keys, only the notice that it was evicted.
     """
     if call.caller.is_node:
         return KeysAnswer(held=await in_thread(call.context.signer.shared_keys))
@@ -38,11 +38,11 @@ async def shared_keys(call: Call[NoInput]) -> KeysAnswer:
 
 
 async def stop_node(call: Call[NoInput]) -> ChangeResponse:
-    """Stop a node: its groups move away, then the node leaves the cluster.
+    """Stop a node: its groups move away, then it leaves the cluster.
 
-    `api.forwarding` has brought the request to the node that stops. This node answers before it has stopped. If the
-    caller sent the request to another node, that node can wait for the stop before it answers. Every node can be
-    stopped: also the last one, a node without a majority, and a node that has no membership at present.
+    The request is forwarded to the target node, which responds before it has stopped. If the caller sent the request to
+    another node, that node can wait for the stop. Any node can be stopped, including the last one, a node without a
+    majority, and a node that is not currently a member.
     """
     try:
         changed = await call.run_change(
@@ -58,7 +58,7 @@ async def stop_node(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def restart_node(call: Call[NoInput]) -> ChangeResponse:
-    """Stop a node that starts again by itself. As for `stop_node`, the node itself answers before it has stopped."""
+    """Restart a node. As with `stop_node`, the node itself responds before it has stopped."""
     changed = await call.run_change(
         lambda view, change_context: nodes.restart_node(view, call.name, change_context), None
     )
@@ -67,7 +67,7 @@ async def restart_node(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def confirm_off(call: Call[ConfirmOffRequest]) -> ChangeResponse:
-    """Confirm that a suspected node is off. Other nodes take over its groups at once."""
+    """Confirm that a suspected node is powered off. Other nodes take over its groups immediately."""
     report = call.context.report()
     heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
     return await call.run_change(
@@ -77,10 +77,10 @@ async def confirm_off(call: Call[ConfirmOffRequest]) -> ChangeResponse:
 
 
 async def fence_node(call: Call[NoInput]) -> ChangeResponse:
-    """Switch a node off with its fence devices. Its groups fail over as after a power loss."""
+    """Power off a node with its fence devices. Its groups fail over as after a power loss."""
     context = call.context
     node = require(find_node, context.view, call.name)
-    is_repeated = call.made is not None  # the machine may have started again since
+    is_repeated = call.made is not None  # the machine may have rebooted since
     noted = await call.run_change(
         lambda view, change_context: fencing.record_request(view, call.name, context.node, change_context)
     )
@@ -91,10 +91,10 @@ async def fence_node(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def evict_node(call: Call[EvictRequest]) -> ChangeResponse:
-    """Remove a node from the cluster for good.
+    """Remove a node from the cluster permanently.
 
-    If the request goes to the evicted node itself, the node answers before it is removed. Any other node can wait for
-    the removal before it answers.
+    If the request goes to the evicted node itself, it responds before it is removed. Any other node can wait for the
+    removal.
     """
     own = node_name(call.context.view, call.context.node)
     return await call.run_change(
@@ -108,14 +108,14 @@ def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.Condition:
 
 
 async def node_paths(call: Call[NoInput]) -> NodePaths:
-    """Return which nodes this node hears on which network, with delays and losses."""
+    """Return which nodes this node hears on each network, with latency and packet loss."""
     return path_views.node_paths(call.context)
 
 
 async def list_paths(call: Call[NoInput]) -> PathMatrix:
-    """Return which nodes hear each other on which network, with delays and losses.
+    """Return which nodes hear each other on each network, with latency and packet loss.
 
-    Every node that is up is asked which other nodes it hears.
+    Every node that is up is queried.
     """
 
     async def ask(node: NodeSpec) -> NodePaths | None:

@@ -1,4 +1,4 @@
-"""Warn if a change names a path that this node would refuse. Resources have their own check (`can_run_handlers`)."""
+"""Warns if a change names a path that this node would reject. Resources have their own preflight check."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ ALERT_COMMAND: Final = PropertyDefinition(
 async def with_path_warning(
     answer: ChangeResponse, definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]
 ) -> ChangeResponse:
-    """Return the answer to a change, with a warning if root must not use one of the paths in `values`."""
+    """Add a warning to the response if a path in `values` is unsafe for root to use."""
     reason = await path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_LIMIT_S))
     return replace(answer, warnings=(*answer.warnings, warning("path_unsafe", reason=reason))) if reason else answer
 
 
 @one_change
 async def create_receiver(call: Call[NewAlertReceiver]) -> ChangeResponse:
-    """Create a receiver. It gets all alerts that begin from now on."""
+    """Create an alert receiver. It gets all alerts that are raised from now on."""
     new = call.body
     answer = await call.run_change(
         lambda view, context: alert_receivers.create_receiver(view, new, context), always_met
@@ -41,7 +41,7 @@ async def create_receiver(call: Call[NewAlertReceiver]) -> ChangeResponse:
 
 @one_change
 async def change_receiver(call: Call[AlertReceiverChange]) -> ChangeResponse:
-    """Change the settings of a receiver. Stored secrets that the new settings do not use are deleted."""
+    """Change the settings of an alert receiver. Stored secrets that are no longer used are deleted."""
     given = call.body
     answer = await call.run_change(
         lambda view, context: alert_receivers.change_receiver(view, call.name, given, context), always_met

@@ -1,7 +1,7 @@
-"""Make several changes as one, with one preview and in one transaction.
+"""Batches several changes into one transaction with one preview.
 
-Each change is written as the request that would make it alone. So everything that such a request checks is checked here
-too, and each change sees what the changes before it have written.
+Each change is given as the request that would make it alone, and gets the same validation. Each change sees the writes
+of the changes before it.
 """
 
 from __future__ import annotations
@@ -27,22 +27,22 @@ from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
 
 MAX_CHANGES: Final = 100
-"""The database allows 2,048 operations in a transaction."""
+"""etcd allows 2,048 operations per transaction."""
 MAX_TITLE_CHARACTERS: Final = 200
 _MISSING: Final = frozenset({"name_unknown", "dependency_in_other_group"})
 
 
 class SingleRoute(Protocol):
-    """What this module needs to know about the route of one change."""
+    """The part of `Route` that batching needs."""
 
     @property
     def method(self) -> str:
-        """The method of the request."""
+        """The HTTP method."""
         ...
 
     @property
     def path(self) -> str:
-        """The path, in which `{name}` stands for the name of an object."""
+        """The path, with `{name}` as the placeholder for an object's name."""
         ...
 
     @property
@@ -52,12 +52,12 @@ class SingleRoute(Protocol):
 
     @property
     def role(self) -> Role:
-        """The role that the change needs."""
+        """The role that the change requires."""
         ...
 
     @property
     def preview_role(self) -> Role:
-        """The role that a preview of the change needs."""
+        """The role that a preview of the change requires."""
         ...
 
     @property
@@ -72,18 +72,18 @@ class SingleRoute(Protocol):
 
 
 class _Part(LocalValue):
-    """One of the changes, before it is made."""
+    """One change of the batch, not yet executed."""
 
     command: Command
     until: MakeCondition | None
     id: str
     """The id of the object that the change may create."""
     group: str = ""
-    """The name of the group that the path of the request names, if any."""
+    """The group named in the request's path, if any."""
 
 
 class _NotedCall(Call[Any]):
-    """A request whose change is only noted, so that it can be made together with others."""
+    """A request whose change is collected for the batch instead of being committed."""
 
     parts: list[_Part] = []
 
@@ -91,18 +91,18 @@ class _NotedCall(Call[Any]):
     async def run_change(
         self, command: Command, until: MakeCondition | None = always_met, *, steady: bool = False
     ) -> ChangeResponse:
-        """Note the change."""
+        """Add the change to `parts`."""
         del steady
         self.parts.append(_Part(command, until, str(UUID(bytes=self.context.entropy(16), version=4))))
         return ChangeResponse(id="", name="", changed=False, outcome="noted")
 
 
 def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[SeveralChanges]], Awaitable[ChangeResponse]]:
-    """Return the handler that makes the changes of these routes together."""
+    """Return the handler that batches changes to these routes."""
     known = tuple(route for route in routes if route.handler in ONE_CHANGE)
 
     async def several_changes(call: Call[SeveralChanges]) -> ChangeResponse:
-        """Make several changes as one: all of them or none, with one preview and one entry in the history."""
+        """Apply several changes atomically, with one preview and one entry in the history."""
         wanted, problems, parts = call.body.changes, list[Problem](), list[_Part]()
         changed = set[str]()
         if not 1 <= len(wanted) <= MAX_CHANGES:
@@ -110,7 +110,7 @@ def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[Severa
         routed = [_route_of(known, request) for request in wanted]
         _require_roles(call, [route for route, _ in routed])
         for number, (request, (route, path)) in enumerate(zip(wanted, routed, strict=True)):
-            await asyncio.sleep(0)  # a hundred changes must not be one step of the event loop
+            await asyncio.sleep(0)  # do not block the event loop for a hundred changes
             try:
                 _demand_known_resource(call.context.view, request, changed)
                 parts += await _note(call, route, path, request)
@@ -128,14 +128,14 @@ def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[Severa
 
 
 def _demand_known_resource(view: ClusterView, request: ChangeRequest, changed: set[str]) -> None:
-    """Raise Refused if the request changes properties of a resource that an earlier request of the same change touches.
+    """Raise Refused if the request changes properties of a resource that an earlier one in the batch touches.
 
-    The type of the resource judges new properties by the present ones, so it would judge wrong ones. `changed` has the
-    ids of the touched resources.
+    The resource type validates new properties against the current ones, which would be stale. `changed` holds the ids
+    of the touched resources.
     """
     kind, *names = [unquote(part).casefold() for part in request.path.split("/", 4)[2:4]] or [""]
     spec = find_resource(view, names[0], []) if kind == "resources" and names else None
-    # A name that means no resource now could mean one that an earlier request creates, renames or moves.
+    # An unknown name may refer to a resource that an earlier request creates, renames or moves.
     is_touched = spec.id in changed if spec is not None else bool(changed)
     if request.method == "PATCH" and kind in {"resources", "properties"} and is_touched:
         method, path = quoted(request.method), quoted(request.path)
@@ -145,7 +145,7 @@ def _demand_known_resource(view: ClusterView, request: ChangeRequest, changed: s
 
 
 def _route_of(known: Iterable[SingleRoute], request: ChangeRequest) -> tuple[SingleRoute | None, dict[str, str]]:
-    """Return the route of a request, and the names in its path."""
+    """Return a request's route and path parameters."""
     for route in known:
         if route.method == request.method and (names := _names_in(route.path, request.path)) is not None:
             return route, names
@@ -153,7 +153,7 @@ def _route_of(known: Iterable[SingleRoute], request: ChangeRequest) -> tuple[Sin
 
 
 def _require_roles(call: Call[SeveralChanges], routes: Iterable[SingleRoute | None]) -> None:
-    """Raise Refused with each change that the caller may not make. This comes before any name is looked up."""
+    """Raise Refused, listing each change that the caller may not make. Runs before any name lookup."""
     problems = list[Problem]()
     for number, route in enumerate(routes):
         try:
@@ -183,7 +183,7 @@ async def _note(
 
 
 def _names_in(pattern: str, path: str) -> dict[str, str] | None:
-    """Return the names in a path, or None if the path does not belong to this route."""
+    """Return the path parameters, or None if `path` does not match `pattern`."""
     wanted = pattern.split("/")
     given = path.split("/", len(wanted))
     if len(wanted) != len(given):
@@ -197,7 +197,7 @@ def _names_in(pattern: str, path: str) -> dict[str, str] | None:
 def _combined(
     view: ClusterView, change_context: ChangeContext, parts: list[_Part], title: str, done: list[ChangeResult]
 ) -> Change[ChangeResult]:
-    """Return one change that makes all of them. `done` gets the result of each."""
+    """Combine the parts into one transaction. `done` receives the result of each part."""
     combined, problems = CombinedChange(view.copy_with_writes(()), owns_view=True), list[Problem]()
     done.clear()
     for number, part in enumerate(parts):
@@ -209,7 +209,7 @@ def _combined(
             combined.add(change)
             done.append(change.answer)
         except Refused as refused:
-            # After a refused change, later ones can miss the object that it would have created.
+            # After a rejected change, later ones may lack the object that it would have created.
             problems += _at(number, (one for one in refused.problems if not problems or one.code not in _MISSING))
     if problems:
         raise Refused(problems)
@@ -237,15 +237,15 @@ def _combined(
 
 
 def _at(number: int, problems: Iterable[Problem]) -> list[Problem]:
-    """Return problems that name the change in which they were found."""
+    """Prefix each problem's location with the index of its change."""
     return [replace(one, where=f"changes.{number}.{one.where}".rstrip(".")) for one in problems]
 
 
 def _all_met(view: ClusterView, parts: list[_Part], done: list[ChangeResult]) -> Condition:
     """Return the condition that every change has taken effect.
 
-    If the request was sent again, its changes were made earlier, and their results are not known any more. A change of
-    a group is then found by the name of the group. Of other changes, the answer is that the effect may still come.
+    On a retried request, the results of the committed changes are no longer known. Group changes are then resolved by
+    group name. Other changes are reported as pending.
     """
     if len(done) != len(parts):
         parts = [part for part in parts if part.until not in {None, always_met}]

@@ -1,4 +1,4 @@
-"""Handlers for people who look for a fault: logs and facts of single nodes, and tests of alerts."""
+"""Handlers for troubleshooting: logs, machine details and test alerts."""
 
 from __future__ import annotations
 
@@ -18,30 +18,30 @@ from quorate.schema.support import LogPart, LogRequest, MachineDescription, Reso
 
 USUAL_LINES: Final = 30
 LOG_LIMIT_S: Final = 6.0
-"""The longest wait for the lines of another node, which may have to start its worker process first."""
+"""Timeout for another node's log lines. That node may have to start its worker process first."""
 OWN_LOG_LIMIT_S: Final = 15.0
-"""The same for this node. Clients give up after 20 s."""
+"""Timeout for this node's log lines. Clients time out after 20 s."""
 
 
 async def describe_machine(call: Call[NoInput]) -> MachineDescription:
-    """Return facts about the machine of a node, and the names of its logs."""
+    """Return details of a node's machine, and the names of its logs."""
     return await call.context.describe_machine()
 
 
 async def read_log(call: Call[LogRequest]) -> LogPart:
-    """Return a part of a log of a node. Nothing is changed."""
+    """Return part of a node's log. Nothing is changed."""
     return await call.context.read_log(call.body)
 
 
 async def read_resource_log(call: Call[ResourceLogRequest]) -> ResourceLog:
-    """Return the newest lines that one node has about a resource. Nothing is changed."""
+    """Return a resource's newest log lines from one node. Nothing is changed."""
     return await call.context.read_resource_log(call.body)
 
 
 async def resource_log(call: Call[NoInput]) -> ResourceLog:
-    """Return the newest lines of a resource from all nodes that are up.
+    """Return a resource's newest log lines from all nodes that are up.
 
-    `after` is the value from an earlier answer. It has a time for each node, because their clocks can differ.
+    `after` is the cursor from an earlier response. It holds one timestamp per node, because clocks can differ.
     """
     context, view = call.context, call.context.view
     named = require(find_resource_or_copy, view, call.name).id
@@ -77,5 +77,5 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
 
 
 async def check_receiver(call: Call[NoInput]) -> AlertTest:
-    """Send a test message to a receiver of alerts, from the node that answers."""
+    """Send a test message to an alert receiver, from the node that handles the request."""
     return await alert_receivers.check_receiver(call.context, call.name)

@@ -1,4 +1,4 @@
-"""Handlers for the routes of people and their certificates."""
+"""Handlers for users and their certificates."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from quorate.schema.users import (
 
 
 async def issue_certificate(call: Call[UserCertificateRequest]) -> IssuedCertificate:
-    """Issue a certificate with which a person can use the API."""
+    """Issue a client certificate that lets a user access the API."""
     request = call.body.certificate_request
     key_hash = call.context.signer.request_key_hash(request)
     record = await execute(
@@ -50,7 +50,7 @@ async def renew_own_certificate(call: Call[CertificateRenewalRequest]) -> Issued
 
 
 async def set_password(call: Call[PasswordRequest]) -> ChangeResponse:
-    """Give a person a password and a role for the console."""
+    """Set a user's password and role for the console."""
     hashed_password = await hashed(call.body.password)
     return await call.run_change(
         lambda view, change_context: sessions.set_password(
@@ -60,12 +60,12 @@ async def set_password(call: Call[PasswordRequest]) -> ChangeResponse:
 
 
 async def revoke_user(call: Call[NoInput]) -> ChangeResponse:
-    """Revoke all certificates of a person, delete the password, and end all sessions and unused join tokens."""
+    """Revoke a user's certificates, password, sessions and unused join tokens."""
     name = call.name
     answer = await call.run_change(lambda view, change_context: users.revoke_user(view, name, change_context), None)
     if "follow" in call.query:
         return answer
-    with contextlib.suppress(TemporarilyRefused):  # its answer would say that nothing was changed
+    with contextlib.suppress(TemporarilyRefused):  # its response would claim that nothing changed
         for _ in range(MAX_ATTEMPTS):
             rest = await execute(call.context, lambda view, at: users.revoke_rest(view, name, at), call.step_context())
             if not rest.changed:
@@ -74,7 +74,7 @@ async def revoke_user(call: Call[NoInput]) -> ChangeResponse:
 
 
 async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkAnswer:
-    """Make a link with which the caller can sign in at the console once."""
+    """Create a single-use link that signs the caller in to the console."""
     code = secrets.token_urlsafe(SECRET_BYTES)
     own = sessions.hash_of(code)
     await execute(
@@ -86,7 +86,7 @@ async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkAnswer:
 
 
 def _console_addresses(context: Context) -> tuple[str, ...]:
-    """Return the addresses of the web console: that of the cluster, and those of this node."""
+    """Return the console's URLs at the cluster's virtual IPs and at this node's addresses."""
     own, port = context.view.nodes.get(context.node), context.console_port
     hosts = (*cluster_addresses(context.view), *(own.record.addresses.values() if own is not None else ()))
     return tuple(f"https://{f'[{host}]' if ':' in host else host}:{port}" for host in hosts) if port else ()

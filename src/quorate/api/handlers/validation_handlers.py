@@ -1,6 +1,6 @@
-"""Handlers for the validation of a running cluster, and of machines that want to join it.
+"""Handlers that validate a running cluster, and machines that want to join it.
 
-They change nothing, and never disturb a group.
+They change nothing and never disrupt a group.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from quorate.schema.probes import JoiningAnswer, JoiningCheck, ProbePlan, SentPr
 from quorate.schema.validation import MachineFacts, ValidationReport
 
 OWN_MEMBER_S = 7.0
-"""Seconds that a validation waits for the database member of its node, which may have just started."""
+"""Seconds that a validation waits for this node's etcd member, which may have just started."""
 ASKED_MEMBER_S = 1.0
-"""The same on the other nodes. Their whole answer must arrive within `app.ASK_LIMIT_S`."""
+"""The same wait on other nodes. Their whole response must arrive within `app.ASK_LIMIT_S`."""
 
 
 async def node_facts(call: Call[NoInput]) -> MachineFacts:
@@ -31,9 +31,9 @@ async def node_facts(call: Call[NoInput]) -> MachineFacts:
 
 
 async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
-    """Check the machines of the cluster, their networks and the configuration.
+    """Validate the cluster's machines, their networks and the configuration.
 
-    Every node that is up is asked. No group is disturbed.
+    Every node that is up is queried. No group is disrupted.
     """
     context = call.context
     clocks_s: dict[str, float] = {}
@@ -60,7 +60,7 @@ async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
 
 
 async def check_joining(call: Call[JoiningCheck]) -> JoiningAnswer:
-    """Check if machines could join the cluster, and let all nodes send packets to them.
+    """Check whether machines could join the cluster, and have all nodes send probe packets to them.
 
     Nothing is changed. `quorate validate --join` measures the opposite direction.
     """
@@ -74,7 +74,7 @@ async def check_joining(call: Call[JoiningCheck]) -> JoiningAnswer:
             (number for number, one in enumerate(plan.machines) if one.permit and own & {*one.addresses.values()}), None
         )
         if place is None:
-            return  # the node has no network in common with the machines
+            return  # the node shares no network with the machines
         if node.node == context.node:
             sent[node.name] = await context.send_probes(replace(plan, own=place))
             return
@@ -88,5 +88,5 @@ async def check_joining(call: Call[JoiningCheck]) -> JoiningAnswer:
 
 
 async def send_probes(call: Call[ProbePlan]) -> SentProbes:
-    """Let one node send packets to machines that want to join."""
+    """Send probe packets from one node to machines that want to join."""
     return await call.context.send_probes(call.body)

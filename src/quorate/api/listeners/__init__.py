@@ -1,1 +1,1 @@
-"""The sockets on which the service accepts connections, and the identity of each caller."""
+"""The daemon's listening sockets, and the authentication of callers."""

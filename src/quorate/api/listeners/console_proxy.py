@@ -1,8 +1,8 @@
-"""Let browsers reach the console of this node.
+"""The TLS proxy between browsers and this node's console.
 
-The service ends the encryption of each browser, and passes the bytes on to the console's own socket. So the console
-needs no private key, and a fault in it gives nobody a key of the cluster. The console learns the address of the browser
-from the name of the connection. The console starts when a browser needs it and it does not run.
+The daemon terminates TLS and relays the bytes to the console's Unix socket. So the console needs no private key, and a
+bug in it cannot leak a cluster key. The console reads the browser's address from the name of the connecting socket. It
+is started on demand.
 """
 
 from __future__ import annotations
@@ -29,38 +29,35 @@ from quorate.model.base import MutableState
 from quorate.wire.console_connection import connection_name
 
 MAX_CONNECTIONS: Final = 500
-"""How many browsers' connections this node passes on at the same time."""
+"""Maximum concurrent browser connections on this node."""
 MAX_FROM_ADDRESS: Final = 60
-"""How many of them can come from one address, behind which there can be several people.
+"""Maximum connections from one address, which several users may share.
 
-If there are too many, the one that has been silent for the longest time ends. An open page gets a sign of life every
-second, so callers that only open connections lose theirs first.
-"""
+Above the limit, the longest-idle connection is closed. An open page gets a keepalive every second, so clients that
+merely open connections lose theirs first."""
 CHUNK_BYTES: Final = 65_536
 START_LIMIT_S: Final = 15.0
-"""The longest time in seconds that a browser waits for the start of the console."""
+"""How long a browser waits for the console to start, in seconds."""
 START_CHECK_INTERVAL_S: Final = 0.05
 
 
 class _Passed(MutableState, eq=False):
-    """A connection that is passed on."""
-
     address: str
     browser: asyncio.StreamWriter
     active_s: float
 
 
 class ConsoleProxy:
-    """Listens for browsers, and passes their connections on to the console."""
+    """Accepts browser connections and proxies them to the console."""
 
     def __init__(self, console: Path, user_id: int, start_console: Callable[[], None]) -> None:
-        """Prepare to pass connections on to the socket `console`, at which this user must listen.
+        """`console` is the console's socket. Its listener must run as `user_id`.
 
-        `start_console` is called when nobody listens there. It returns before the console has started.
+        `start_console` is called if nothing listens there. It returns before the console has started.
         """
         self._console, self._user_id, self._start_console = console, user_id, start_console
         self.start_has_failed = False
-        """True if the last browser has waited in vain for the console."""
+        """True if the last browser timed out waiting for the console."""
         self._passed = set[_Passed]()
         self._servers: dict[tuple[str, int], asyncio.Server] = {}
         self._certificates: dict[tuple[str, int], ssl.SSLContext] = {}
@@ -69,7 +66,7 @@ class ConsoleProxy:
         self._unidentified = UnidentifiedConnections(lambda: ())
 
     async def listen(self, endpoint: tuple[str, int], certificate: Path, key: Path) -> None:
-        """Listen at an address with this certificate, or use a new certificate there. Raises OSError."""
+        """Listen on an endpoint with this certificate, or replace its certificate. Raises OSError."""
         self._certificates[endpoint] = _context(certificate, key)
         if endpoint in self._servers:
             return
@@ -107,17 +104,17 @@ class ConsoleProxy:
                 both.create_task(_copy(reader, console, passed))
                 both.create_task(_copy(answers, writer, passed))
         except* OSError:
-            pass  # one side has gone, so the other one is closed below
+            pass  # one side disconnected, and the other is closed below
         finally:
             self._connections.discard(task)
             self._passed.discard(passed)
             for one in filter(None, (writer, console)):
                 end_at_once(one)
             if (problem := reader.exception()) is not None:
-                problem.__traceback__ = None  # it refers to the reader, whose unread bytes would stay in memory
+                problem.__traceback__ = None  # it references the reader and keeps its buffer alive
 
     def _make_room(self, address: str) -> None:
-        """End the connection that has been silent for the longest time, if there are too many."""
+        """Close the longest-idle connection if there are too many."""
         same = [one for one in self._passed if one.address == address]
         crowd = same if len(same) >= MAX_FROM_ADDRESS else self._passed if len(self._passed) >= MAX_CONNECTIONS else ()
         if crowd:
@@ -126,7 +123,7 @@ class ConsoleProxy:
             end_at_once(oldest.browser)
 
     async def _connect(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Connect to the console, and start it if it does not run. Raises OSError."""
+        """Connect to the console, starting it if necessary. Raises OSError."""
         deadline_s = None
         while True:
             try:
@@ -145,12 +142,12 @@ class ConsoleProxy:
             await asyncio.sleep(START_CHECK_INTERVAL_S)
 
     async def _connect_once(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Connect to the console. The name of the connection tells the address of the browser."""
+        """Connect to the console. The socket's name encodes the browser's address."""
         link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         try:
             link.bind(connection_name(address, port, next(self._numbers)))
             await asyncio.get_running_loop().sock_connect(link, str(self._console))
-            # The console's user owns the folder, and could lead this connection to a socket that trusts root.
+            # The console's user owns the directory, and could redirect this connection to a socket that trusts root.
             if user_of(link) != self._user_id:
                 raise PermissionError("another program listens at the socket of the console")
         except OSError:
@@ -160,7 +157,7 @@ class ConsoleProxy:
 
 
 async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, passed: _Passed) -> None:
-    """Pass on all bytes of one direction, and then its end."""
+    """Relay all bytes in one direction, then the EOF."""
     while data := await source.read(CHUNK_BYTES):
         passed.active_s = asyncio.get_running_loop().time()
         target.write(data)
@@ -173,7 +170,7 @@ async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, pass
 
 
 def _context(certificate: Path, key: Path) -> ssl.SSLContext:
-    """Return the settings for browsers, which show no certificate."""
+    """Return the TLS context for browsers, which send no client certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(certificate, key)

@@ -1,8 +1,8 @@
-"""Identifies the caller of each connection, once, when the connection is made.
+"""Authenticates the caller once per connection, when it is opened.
 
-uvicorn tells an application neither the client certificate nor the peer of a Unix socket. Therefore `CallerProtocol`
-writes the caller into the state of the connection, which every request of this connection contains.
-`control.execution.access` decides what the caller may do.
+uvicorn exposes neither the client certificate nor the peer of a Unix socket to the application. So `CallerProtocol`
+stores the caller in the connection state, which every request on the connection carries. `control.execution.access`
+does the authorization.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ from quorate.model.base import LocalValue
 from quorate.runtime.overriding import override
 
 UNIDENTIFIED_LIMIT_S: Final = 10.0
-"""The longest life of a connection without a certificate, in seconds. This time is long enough to join, and too short
-to block many connections."""
+"""Maximum lifetime of an unauthenticated connection, in seconds. Long enough to join, but too short to tie up many
+connections."""
 
 MAX_CONNECTIONS_PER_USER: Final = 32
-"""The largest number of connections that one person can have over the network. A further connection ends the oldest
-one, so that one viewer cannot block administrators and nodes."""
+"""Maximum network connections per user. One more closes the oldest, so that a viewer cannot lock out administrators
+and nodes."""
 
 
 class TlsPaths(LocalValue):
-    """The files of the REST server: this node's certificate chain and key, and both certificate authorities."""
+    """The REST server's TLS files: this node's certificate chain and key, and both CA certificates."""
 
     certificate: Path
     key: Path
@@ -43,15 +43,15 @@ class TlsPaths(LocalValue):
 
     @staticmethod
     def in_folder(pki: Path) -> TlsPaths:
-        """Return the files in the `pki` folder of a node."""
+        """Return the paths in a node's `pki` directory."""
         return TlsPaths(pki / "api.pem", pki / "api.key", pki / "node-ca.pem", pki / "user-ca.pem")
 
 
 def server_context(paths: TlsPaths) -> ssl.SSLContext:
-    """Return the settings for mutual TLS.
+    """Return the TLS context for mutual TLS.
 
-    A client can connect without a certificate, because a machine that joins has none. Only the routes for such machines
-    accept a client without a certificate.
+    The client certificate is optional, because a joining machine has none. Only the routes for such machines accept
+    unauthenticated clients.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -63,20 +63,20 @@ def server_context(paths: TlsPaths) -> ssl.SSLContext:
 
 
 def user_of(connection: socket.socket) -> int:
-    """Return the id of the user at the other end of a Unix socket. Raises OSError."""
+    """Return the UID of a Unix socket's peer. Raises OSError."""
     packed = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
     _, user_id, _ = struct.unpack("3i", packed)
     return int(user_id)
 
 
 class CallerProtocol(TimedProtocol):
-    """Handles the HTTP requests of one connection, and identifies its caller."""
+    """Serves the HTTP requests of one connection, and authenticates its caller."""
 
     caller_with_key: Callable[[str], Caller] | None = None
-    """Returns the caller who has a public key, which is given by its SHA-256."""
+    """Looks up a caller by the SHA-256 of its public key."""
     unidentified: UnidentifiedConnections | None = None
     from_console = False
-    """True if only the console of this node can open this connection."""
+    """True if only this node's console can open this connection."""
     request_limit_s = 120.0
     """A request can contain a whole backup."""
     _unidentified_limit: asyncio.TimerHandle | None = None
@@ -98,14 +98,14 @@ class CallerProtocol(TimedProtocol):
 
     @override
     def connection_lost(self, exc: Exception | None) -> None:
-        """Tell the request that its caller has left. Stop the timer, which would keep the connection's memory."""
+        """Signal the disconnect to the request, and cancel the timer, which would keep the connection alive."""
         self._closed.set()
         super().connection_lost(exc)
         if self._unidentified_limit is not None:
             self._unidentified_limit.cancel()
 
     def check_access(self) -> None:
-        """Close the connection if the caller was revoked or evicted, or has another role now."""
+        """Close the connection if the caller was revoked or evicted, or its role changed."""
         if (
             self.caller.key
             and self.caller_with_key is not None
@@ -114,7 +114,7 @@ class CallerProtocol(TimedProtocol):
             self.transport.abort()
 
     def _close_oldest_connection(self) -> None:
-        """Close the oldest connection of this person if the person has too many. A node can have any number."""
+        """Close the user's oldest connection if there are too many. Nodes have no limit."""
         if self.caller.is_node:
             return
         same = [each for each in self.connections if isinstance(each, CallerProtocol) and each.caller == self.caller]
@@ -131,7 +131,7 @@ class CallerProtocol(TimedProtocol):
                 return UNKNOWN_CALLER
             try:
                 key = read_certificate(certificate).key_hash
-            except ValueError:  # TLS accepts some certificates that the library refuses
+            except ValueError:  # TLS accepts some certificates that the library rejects
                 return UNKNOWN_CALLER
             return self.caller_with_key(key)
         peer = transport.get_extra_info("socket")

@@ -1,7 +1,7 @@
-"""The REST server: mutual TLS on the node's addresses, and a Unix socket for root on this machine.
+"""The REST server: mutual TLS on the node's addresses, and a Unix socket for local root.
 
-The server runs in the event loop of the service and handles no signals. This module opens the sockets itself and gives
-them uvicorn's HTTP protocol, because each kind of socket identifies its callers in another way.
+It runs in the daemon's event loop and handles no signals. This module opens the sockets itself and attaches uvicorn's
+HTTP protocol, because each kind of socket authenticates callers differently.
 """
 
 from __future__ import annotations
@@ -36,18 +36,17 @@ from quorate.runtime.tasks import start_supervised, start_task
 
 BACKLOG: Final = 128
 STOP_LIMIT_S: Final = 2.0
-"""The longest wait for unfinished requests when the service stops, in seconds."""
+"""Grace period for unfinished requests when the daemon stops, in seconds."""
 
 LISTEN_AGAIN_S: Final = 5.0
-"""The pause between two attempts to listen on a port that another program has taken, in seconds."""
+"""Retry interval for listening on a port that is in use, in seconds."""
 
 MAX_CONCURRENCY: Final = 256
-"""The largest number of simultaneous connections and requests on each kind of socket. This limit protects the memory of
-the service."""
+"""Maximum concurrent connections and requests per kind of socket. It bounds the daemon's memory."""
 
 
 class ConsoleSocket(LocalValue):
-    """The socket at which only the console of this node can connect. `user_id` is the user that runs the console."""
+    """The socket that only this node's console can connect to. `user_id` is the console's UID."""
 
     path: Path
     user_id: int
@@ -58,8 +57,8 @@ class ApiServer:
 
     def __init__(self) -> None:
         self._servers: list[asyncio.Server] = []
-        # Each kind of socket counts its connections separately, so that unknown callers on the network cannot use up
-        # the connections of the local root user.
+        # Each kind of socket has its own connection count, so that unauthenticated network clients cannot use up the
+        # connections of local root.
         self._local_state, self._remote_state, self._console_state = ServerState(), ServerState(), ServerState()
         self._context: EventContext | None = None
         self._unix_path: Path | None = None
@@ -71,9 +70,9 @@ class ApiServer:
         self._unidentified: UnidentifiedConnections | None = None
         self._config: Config | None = None
         self._cluster_servers: dict[tuple[str, int], asyncio.Server] = {}
-        """The listeners at the addresses of the cluster, with the certificate that all nodes have."""
+        """The listeners on the cluster's virtual IPs, which use the certificate that all nodes share."""
         self._cluster_tls: ssl.SSLContext | None = None
-        """The newest certificate of these listeners."""
+        """The TLS context with the newest certificate for these listeners."""
 
     async def start(
         self,
@@ -85,8 +84,7 @@ class ApiServer:
     ) -> tuple[Problem, ...]:
         """Open all sockets of the REST server.
 
-        Return a problem for each socket that could not be opened. A socket that cannot be opened never stops a node
-        (promise 3).
+        Return a problem for each socket that could not be opened. Such a failure never stops a node (promise 3).
         """
         self._context, self._paths = context, tls
         self._forwarder = Forwarder((tls.certificate, tls.key) if tls is not None else None, context.paths)
@@ -127,9 +125,9 @@ class ApiServer:
                 context.load_verify_locations(self._paths.node_authority)
 
     async def listen_for_cluster(self, endpoints: Iterable[tuple[str, int]], certificate: Path, key: Path) -> None:
-        """Listen at the cluster's own addresses with the certificate that all nodes have. Raises OSError.
+        """Listen on the cluster's virtual IPs with the shared certificate. Raises OSError.
 
-        This node can listen before it has such an address. So a client is served as soon as the address moves here.
+        The node binds before it holds the address, so clients are served as soon as the address moves here.
         """
         if self._config is None or self._paths is None or self._unidentified is None:
             return
@@ -138,7 +136,7 @@ class ApiServer:
             await stop_listening(*map(self._cluster_servers.pop, unwanted))
         if not wanted:
             return
-        # A context keeps one certificate for each kind of key, so another certificate needs a new context.
+        # A TLS context holds one certificate per key type, so a new certificate needs a new context.
         self._cluster_tls = server_context(replace(self._paths, certificate=certificate, key=key))
         for endpoint in sorted(wanted - self._cluster_servers.keys()):
             listener = tcp_listener(*endpoint, self._unidentified, before_address_exists=True)
@@ -147,13 +145,13 @@ class ApiServer:
             self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unidentified)
 
     def _use_newest_certificate(self, connection: ssl.SSLObject, _name: str | None, _former: ssl.SSLContext) -> None:
-        """Give a new connection to the cluster's address the newest certificate. OpenSSL calls this for each one."""
+        """SNI callback: give each new connection to the cluster's virtual IP the newest certificate."""
         if self._cluster_tls is not None:
             connection.context = self._cluster_tls
 
     @property
     def ports(self) -> tuple[int, ...]:
-        """Return the ports of the TCP sockets, for tests that let the system choose the port."""
+        """Return the TCP ports, for tests that bind to an ephemeral port."""
         found = [s.getsockname() for server in self._servers for s in server.sockets if s.family != socket.AF_UNIX]
         return tuple(name[1] for name in found)
 
@@ -195,7 +193,7 @@ class ApiServer:
         return await self.listen(tcp)
 
     async def listen(self, endpoints: Iterable[tuple[str, int]]) -> list[Problem]:
-        """Listen at more addresses of this node. Return a problem for each endpoint that cannot be used yet."""
+        """Listen on more of this node's addresses. Return a problem for each endpoint that is not usable yet."""
         config, unidentified, missing = self._config, self._unidentified, dict[tuple[str, int], Problem]()
         if config is None or unidentified is None:
             return []  # this server has no TLS
@@ -210,7 +208,7 @@ class ApiServer:
     async def _retry_listeners(
         self, missing: list[tuple[str, int]], config: Config, unidentified: UnidentifiedConnections
     ) -> None:
-        """Try again to listen on the `missing` endpoints, until the programs that have taken their ports end."""
+        """Retry listening on the `missing` endpoints until their ports are free."""
         while missing:
             await asyncio.sleep(LISTEN_AGAIN_S)
             missing = [endpoint for endpoint in missing if await self._open_listener(endpoint, config, unidentified)]
@@ -218,7 +216,7 @@ class ApiServer:
     async def _open_listener(
         self, endpoint: tuple[str, int], config: Config, unidentified: UnidentifiedConnections
     ) -> Problem | None:
-        """Listen on one endpoint. Return a problem if this is impossible."""
+        """Listen on one endpoint. Return a problem on failure."""
         try:
             listener = tcp_listener(*endpoint, unidentified, before_address_exists=True)
         except OSError as problem:
@@ -239,7 +237,7 @@ class ApiServer:
         return protocol
 
     async def _close_revoked_connections(self, context: EventContext) -> None:
-        """Close the connections of callers whom the database does not contain any more."""
+        """Close the connections of callers that were removed from the store."""
         while not context.events.closed:
             await context.events.wait_for_change()
             for connection in tuple(self._remote_state.connections):
@@ -253,7 +251,7 @@ class ApiServer:
         }
 
     async def stop(self) -> None:
-        """Accept no new requests, end the event streams, wait briefly for open requests, and close all sockets."""
+        """Stop accepting requests, close event streams, wait briefly for open requests, and close all sockets."""
         for task in (self._revocation_task, *self._retry_tasks):
             if task is not None:
                 task.cancel()
@@ -283,7 +281,7 @@ class ApiServer:
 def _unix_listener(path: Path) -> socket.socket:
     """Return a Unix socket that only root can open.
 
-    A socket that an earlier service left behind is replaced. A file of another kind with this name is left alone.
+    A stale socket from an earlier daemon is replaced. Any other kind of file at this path is left alone.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     with contextlib.suppress(FileNotFoundError):

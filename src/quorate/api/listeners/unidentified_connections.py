@@ -1,9 +1,8 @@
-"""Limits the number of network connections that have not shown a certificate.
+"""Limits the number of network connections that have not presented a certificate.
 
-A machine without a certificate can open any number of connections, and each one takes memory. A new connection is never
-refused, because it may come from an administrator. Instead of refusing it, the server ends the oldest connection
-without a certificate, if possible one from the same source. An administrator shows a certificate within milliseconds.
-After that, the administrator's connection does not count as a connection without a certificate.
+An unauthenticated client can open any number of connections, and each takes memory. A new connection is never refused,
+because it may come from an administrator. Instead the server closes the oldest unauthenticated connection, preferably
+from the same source. An administrator presents a certificate within milliseconds, and then no longer counts.
 """
 
 from __future__ import annotations
@@ -22,39 +21,38 @@ MAX_UNIDENTIFIED: Final = 128
 MAX_UNIDENTIFIED_PER_SOURCE: Final = 4
 
 ACCEPT_BATCH: Final = 8
-"""The number of connections that are accepted in one round of the event loop. Each connection takes memory
-until it is closed."""
+"""Connections accepted per event loop iteration. Each takes memory until it is closed."""
 ACCEPT_QUEUE: Final = 128
-"""The number of connections that wait in the kernel to be accepted."""
+"""The length of the kernel's listen backlog."""
 
 ACCEPT_ROUNDS: Final = 4
-"""How many rounds of the event loop an accepted connection needs until it has its protocol, and thus an owner. If the
-server closes earlier, the connection stays open for ever, and asyncio offers no way to wait for that."""
+"""Event loop iterations until an accepted connection has a protocol that owns it. If the server closes earlier, the
+connection leaks, and asyncio offers no way to wait for this."""
 
 CLOSING_ROUNDS: Final = 4
-"""The number of rounds of the event loop that asyncio needs to close a connection that has ended."""
+"""Event loop iterations that asyncio needs to close a connection after shutdown."""
 
 HANDSHAKE_LIMIT_S: Final = 3.0
-"""The longest time for the TLS handshake of a new connection, in seconds."""
+"""Timeout for the TLS handshake, in seconds."""
 
 _IP_FREEBIND: Final = 15
 _IPV6_FREEBIND: Final = 78
-"""The options IP_FREEBIND and IPV6_FREEBIND of linux/in.h and linux/in6.h, for which Python has no names."""
+"""IP_FREEBIND and IPV6_FREEBIND from linux/in.h and linux/in6.h. Python does not define them."""
 
 
 class UnidentifiedConnections:
-    """The connections of all sockets that have shown no certificate.
+    """Tracks the connections, across all sockets, that have not presented a certificate.
 
-    `nodes` returns the addresses of the cluster's nodes. Connections from these addresses are closed last.
+    `nodes` returns the addresses of the cluster's nodes. Connections from these are closed last.
     """
 
     def __init__(self, nodes: Callable[[], Container[str]]) -> None:
         self._nodes = nodes
         self._open: list[tuple[socket.socket, str]] = []
-        """The open connections with their sources, the oldest first."""
+        """The open connections with their source addresses, oldest first."""
 
     def accepted(self, connection: socket.socket, source: str) -> None:
-        """Count a new connection, and close another one if there are too many."""
+        """Track a new connection, and close another one if there are too many."""
         self._open = [known for known in self._open if known[0].fileno() != -1]
         own = [known for known in self._open if known[1] == source]
         if len(own) >= MAX_UNIDENTIFIED_PER_SOURCE:
@@ -65,11 +63,11 @@ class UnidentifiedConnections:
         self._open.append((connection, source))
 
     def identified(self, descriptor: int) -> None:
-        """Stop counting a connection, because its caller has shown a certificate."""
+        """Stop tracking a connection whose caller has presented a certificate."""
         self._open = [known for known in self._open if known[0].fileno() != descriptor]
 
     async def end_all(self) -> None:
-        """Close all these connections, because the server stops. asyncio itself forgets them during their handshake."""
+        """Close all tracked connections at shutdown. asyncio loses track of them during the handshake."""
         for known in list(self._open):
             self._disconnect(known)
         for _ in range(CLOSING_ROUNDS):
@@ -78,20 +76,20 @@ class UnidentifiedConnections:
     def _disconnect(self, known: tuple[socket.socket, str]) -> None:
         self._open.remove(known)
         with contextlib.suppress(OSError):
-            known[0].shutdown(socket.SHUT_RDWR)  # the event loop reads the end and closes the socket
+            known[0].shutdown(socket.SHUT_RDWR)  # the event loop reads EOF and closes the socket
 
 
 class CountingListener(socket.socket):
-    """A listening socket that counts each connection before TLS takes memory for it."""
+    """A listening socket that counts each connection before TLS allocates memory for it."""
 
     unidentified: UnidentifiedConnections | None = None
 
     @override
     def listen(self, backlog: int = ACCEPT_QUEUE, /) -> None:
-        """Listen with a queue of `ACCEPT_QUEUE` connections.
+        """Listen with a backlog of `ACCEPT_QUEUE`.
 
-        `backlog` is ignored here. It is small, because asyncio also accepts `backlog` connections in one round of the
-        event loop.
+        `backlog` is ignored. It is small because asyncio also uses it as the number of accepts per event loop
+        iteration.
         """
         del backlog
         super().listen(ACCEPT_QUEUE)
@@ -108,14 +106,13 @@ class CountingListener(socket.socket):
 def tcp_listener(
     host: str, port: int, unidentified: UnidentifiedConnections, *, before_address_exists: bool = False
 ) -> socket.socket:
-    """Return a listening socket that counts connections without a certificate.
+    """Return a listening socket that counts unauthenticated connections. Raises OSError.
 
-    Raise OSError. `before_address_exists` lets the socket use an address that this machine does not have yet. The
-    machine gets this address when its network is up again.
+    `before_address_exists` allows binding an address that the machine does not have yet, such as while its network is
+    down.
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    # The socket is made with the name of its protocol, because otherwise asyncio does not send small packets at once.
-    # Each answer would then take 40 ms longer.
+    # Pass IPPROTO_TCP explicitly, or asyncio does not set TCP_NODELAY and each response takes 40 ms longer.
     listener = CountingListener(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
     listener.unidentified = unidentified
     try:
@@ -134,7 +131,7 @@ def tcp_listener(
 
 
 class _TlsTransport(_SSLProtocolTransport):
-    """A transport that can be closed twice. Python 3.11.2 then forgets its connection, so that `abort` fails."""
+    """A transport that is safe to close twice. Otherwise Python 3.11.2 drops its connection, and `abort` fails."""
 
     @override
     def close(self) -> None:
@@ -143,10 +140,10 @@ class _TlsTransport(_SSLProtocolTransport):
 
 
 class _TlsConnection(SSLProtocol):
-    """The TLS of one connection, which frees its memory when the connection ends.
+    """A TLS protocol that frees its memory as soon as the connection is lost.
 
-    In asyncio's own servers, an error and the objects of its connection refer to each other. They keep 300 KiB until
-    the garbage collector runs, and unknown callers can make such connections faster than that.
+    In asyncio's own servers, an exception and the connection's objects form a reference cycle. It holds 300 KiB until
+    the garbage collector runs, and unauthenticated clients can create such connections faster than that.
     """
 
     max_size = 1 << 15
@@ -168,7 +165,7 @@ class _TlsConnection(SSLProtocol):
 async def serve_tls(
     listener: socket.socket, tls: ssl.SSLContext, make_protocol: Callable[[], asyncio.BaseProtocol]
 ) -> asyncio.Server:
-    """Accept the connections of a `tcp_listener`, and give each to a new protocol after its TLS handshake."""
+    """Serve a `tcp_listener`, handing each connection to a new protocol after the TLS handshake."""
     loop = asyncio.get_running_loop()
 
     def begin_tls() -> SSLProtocol:
@@ -179,7 +176,7 @@ async def serve_tls(
 
 
 async def stop_listening(*servers: asyncio.Server) -> None:
-    """Close these servers, after every connection that they have accepted has got its protocol."""
+    """Close the servers once every accepted connection has its protocol."""
     for listening in (one for server in servers for one in server.sockets):
         asyncio.get_running_loop().remove_reader(listening.fileno())
     try:
@@ -193,14 +190,14 @@ async def stop_listening(*servers: asyncio.Server) -> None:
 def with_streams(
     serve: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]],
 ) -> Callable[[], asyncio.BaseProtocol]:
-    """Return the argument of `serve_tls` that runs `serve` for each connection, as `asyncio.start_server` does."""
+    """Return a protocol factory for `serve_tls` that runs `serve` per connection, like `asyncio.start_server`."""
     return lambda: asyncio.StreamReaderProtocol(asyncio.StreamReader(), serve)
 
 
 def end_at_once(connection: asyncio.StreamWriter) -> None:
-    """Close a connection without waiting for the other side.
+    """Abort a connection without waiting for the peer.
 
-    The Python of Debian 12 (3.11.2) raises AttributeError if a connection with TLS has already ended.
+    Python 3.11.2 (Debian 12) raises AttributeError if a TLS connection is already closed.
     """
     with contextlib.suppress(AttributeError):
         connection.transport.abort()

@@ -1,4 +1,4 @@
-"""The OpenAPI document, which is made from the table of routes and from the types of inputs and answers."""
+"""Generates the OpenAPI document from the route table and the request and response types."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ Json = dict[str, Any]
 
 _REFERENCES: Final = "#/components/schemas/"
 _FOR_DEVELOPERS: Final = re.compile(r"\s*\((?:behaviours|design|decision)[^)]*\)|\s*(?:See behaviours|Raises? )[^.]*\.")
-"""References to documents about the inside of Quorate, and sentences about exceptions."""
+"""Matches references to internal documents, and sentences about exceptions."""
 
 
 @functools.cache
 def openapi(version: str) -> Json:
-    """Return the OpenAPI document, which describes all routes of the table.
+    """Return the OpenAPI document for all routes.
 
-    This takes a tenth of a second, so the event loop must not do it.
+    This takes 0.1 s, so do not call it in the event loop.
     """
     paths: dict[str, Json] = {}
     for route in ROUTES:
@@ -97,7 +97,7 @@ def _query_parameter(name: str) -> Json:
 
 
 def _answers(route: Route) -> Iterator[tuple[int, Json]]:
-    """Yield the answers that a route can give, by status."""
+    """Yield the possible responses of a route, with their status codes."""
     answer = _json_of(route.answer_type)
     if route.answer_type is ChangeResponse:
         yield 200, {"description": "The change is done, or nothing had to be changed.", "content": answer}
@@ -164,7 +164,7 @@ def _schemas() -> Json:
             schema["additionalProperties"] = False
     for name, schema in received.items():
         if name not in sent and "properties" in schema:
-            # An answer contains every field, also those with their defaults.
+            # A response contains every field, including those with default values.
             schema["required"] = list(schema["properties"])
             for found in schema["properties"].values():
                 found.pop("default", None)
@@ -187,7 +187,7 @@ def _schemas_of(kinds: Iterable[type[Value]]) -> Json:
 
 
 def _with_named_value(schemas: Json) -> Json:
-    """Give the type of property values a name, because many types contain it."""
+    """Factor the type of property values out into a named schema, because many types use it."""
     value = msgspec.json.schema(PropertyValue)
 
     def named(part: object) -> Any:  # noqa: ANN401 - JSON is what it is
@@ -202,14 +202,14 @@ def _with_named_value(schemas: Json) -> Json:
 
 
 def plain(text: str | None) -> str:
-    """Return a docstring as one paragraph, without what only developers of Quorate need."""
+    """Return a docstring as one paragraph, without the parts that are only for Quorate's developers."""
     return _FOR_DEVELOPERS.sub("", " ".join((text or "").split())).strip()
 
 
 def field_descriptions(kind: type[Value]) -> Mapping[str, str]:
-    """Return the text below each field of a type that has one.
+    """Return the docstring of each field that has one.
 
-    Python does not keep this text, so it is read from the source file.
+    Python does not keep attribute docstrings, so they are read from the source file.
     """
     return _classes(inspect.getfile(kind)).get(kind.__name__, {})
 

@@ -1,4 +1,4 @@
-"""What the OpenAPI document says besides the routes: tags, kinds of failure, and examples."""
+"""The parts of the OpenAPI document besides the routes: tags, error responses and examples."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ has such a form. Otherwise, the status is 406."""
 
 
 class Tag(NamedTuple):
-    """A part of the API, with the first words of its paths."""
+    """An OpenAPI tag, with the first path segments of its routes."""
 
     name: str
     description: str
@@ -68,14 +68,14 @@ def tag_of(path: str) -> str:
 
 
 class FailureAnswer(NamedTuple):
-    """An answer to a request that was not carried out, or whose result is not known."""
+    """The response to a request that was not executed, or whose outcome is unknown."""
 
     name: str
     description: str
     if_names: bool = False
-    """True if only a request that names an object can get this answer."""
+    """True if only requests that name an object can get this response."""
     if_changes: bool = False
-    """True if only a request that changes something can get this answer."""
+    """True if only requests that change something can get this response."""
 
 
 ANSWERS: Final[Mapping[int, FailureAnswer]] = {
@@ -90,7 +90,7 @@ ANSWERS: Final[Mapping[int, FailureAnswer]] = {
     503: FailureAnswer("Unavailable", "The node cannot carry out the request now. Nothing was changed."),
     504: FailureAnswer("ResultUnknown", "The answer was lost. The result of the request is not known."),
 }
-"""The answers to failed requests, by status."""
+"""The error responses, by status code."""
 
 _PROGRAM: Final[dict[str, PropertyValue]] = {"command_line": "/usr/local/bin/shop --port 8080", "user": "shop"}
 
@@ -120,4 +120,4 @@ EXAMPLES: Final[Mapping[type[Value], Value]] = {
         ),
     )
 }
-"""An example of each of these inputs."""
+"""One example per input type."""

@@ -1,1 +1,1 @@
-"""Clients that use a service without a pause, and write down each answer."""
+"""Clients that probe a service continuously and record each result."""

@@ -1,7 +1,7 @@
-"""Write to a file on an NFS share without a mount, through the library libnfs.
+"""Accesses a file on an NFS share through libnfs, without a mount.
 
-The demo, the benchmark and the tests are clients of a share with this module. A kernel that runs all machines of a lab
-could not be trusted as the client: it would keep data in the memory that the server's machine has, too.
+The demo, the benchmark and the tests use it as their NFS client. The kernel's client could not be trusted, because all
+lab machines share one kernel, and with it the server's page cache.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Any, Final, Self
 NFS_VERSION: Final = 4
 CONNECTION_LIMIT_S: Final = 0.1
 NO_ANSWER: Final = (-errno.EIO, -errno.EINTR)
-"""The results of a call if the connection is lost, or if the server does not answer in time."""
+"""The return codes of a call whose connection was lost or timed out."""
 
 
 @functools.cache
@@ -26,11 +26,11 @@ def _library() -> ctypes.CDLL:
 
 
 class NfsFile:
-    """An open file on an NFS share. Every method raises OSError if the server does not answer in time."""
+    """An open file on an NFS share. Every method raises OSError on timeout."""
 
     def __init__(self, host: str, port: int, folder: str, name: str, *, limit_s: float = 1.0) -> None:
-        """Connect to the server, and open the file `name` in the shared folder. Create the file if it is missing."""
-        # libnfs waits long for a machine that does not answer. A caller can try again soon.
+        """Connect to the server and open `name` in the exported directory, creating it if necessary."""
+        # libnfs waits a long time for an unreachable machine. Fail fast, so that the caller can retry.
         socket.create_connection((host, port), timeout=CONNECTION_LIMIT_S).close()
         self._has_answered = True
         self._library: Any = _library()
@@ -56,21 +56,21 @@ class NfsFile:
             raise
 
     def write(self, offset: int, data: bytes) -> None:
-        """Write data. Return when the server has confirmed that they are on its disk."""
+        """Write data, and return once the server has confirmed that it is on disk."""
         self._call("pwrite", self._file, ctypes.c_uint64(offset), ctypes.c_uint64(len(data)), data)
         self._call("fsync", self._file)
 
     def read(self, size: int) -> bytes:
-        """Return the first bytes of the file."""
+        """Return the first `size` bytes of the file."""
         data = ctypes.create_string_buffer(size)
         count = self._call("pread", self._file, ctypes.c_uint64(0), ctypes.c_uint64(size), data)
         return data.raw[:count]
 
     def close(self) -> None:
-        """End the connection. The server may still believe that the file is open."""
+        """Close the connection. The server may still consider the file open."""
         if self._has_answered:
             self._library.nfs_destroy_context(self._context)
-        else:  # libnfs would pass the missing answer to a call that has ended, and crash
+        else:  # libnfs would run the callback of the call that already returned, and crash
             os.close(self._library.nfs_get_fd(self._context))
 
     def __enter__(self) -> Self:

@@ -1,12 +1,11 @@
-"""Write to a file on an NFS share every few milliseconds, and record each result.
+"""Writes to a file on an NFS share every few milliseconds, and records each result.
 
     python -m quorate.lab.probes.nfs_prober --target 10.77.9.104:2049 --file /srv/files/public/record --record FILE
 
-Each write is a line with the next number. The line is written again until the server has confirmed it. So the file on
-the share must have all lines from 0 to the number of results `ok` in the record. The record has the form that
-`lab.probes.prober` describes, without the name of the node. `result` is `grace` if the server waits for clients that
-had open files, and `error` for every other failure. After a failure, the prober connects again and opens the file
-again.
+Each write is a line with the next number, retried until the server confirms it. So the file must contain all lines from
+0 to the number of `ok` results. The record has the format of `lab.probes.prober`, without the node's name. `result` is
+`grace` during the server's grace period, and `error` for any other failure. After a failure, the prober reconnects and
+reopens the file.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""What the prober asks a service, and how it reads the answer.
+"""The prober's requests, and the parsers for their responses.
 
-A web server must answer a request for the page `/` with status 200. A PostgreSQL server must carry out a query. The
-first word of the page, or the first value of the query's result, is the name of the node.
+A web server must respond to `GET /` with status 200. A PostgreSQL server must execute a query. The first word of the
+page, or the first value of the query's result, is the node's name.
 """
 
 from __future__ import annotations
@@ -14,15 +14,14 @@ from typing import Final
 NODE_LIMIT_CHARACTERS: Final = 64
 
 Answer = tuple[str, str]
-"""The result of a probe, and the name of the node that has answered."""
+"""A probe's result, and the name of the node that responded."""
 
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """What the prober sends, and the function that reads the answer.
+    """What the prober sends, and the function that parses the response.
 
-    The function gets all bytes that have arrived, and if these are the last ones. It returns None if more bytes may
-    come.
+    The function gets all bytes received so far, and whether the stream has ended. It returns None if it needs more.
     """
 
     request: bytes
@@ -30,15 +29,15 @@ class Question:
 
 
 def web_page(host: str) -> Question:
-    """Ask a web server for its first page."""
+    """Return a probe that requests a web server's root page."""
     return Question(f"GET / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode(), read_web_page)
 
 
 def query(text: str) -> Question:
-    """Let a PostgreSQL server carry out a query, as the user `postgres` without a password.
+    """Return a probe that runs a PostgreSQL query, as the user `postgres` without a password.
 
-    The request does not wait for the server's greeting (PostgreSQL, "Frontend/Backend Protocol", "Start-up" and
-    "Simple Query").
+    The query is pipelined behind the startup message (PostgreSQL, "Frontend/Backend Protocol", "Start-up" and "Simple
+    Query").
     """
     names = b"user\0postgres\0database\0postgres\0\0"
     start = struct.pack("!ii", 8 + len(names), 3 << 16) + names
@@ -47,7 +46,7 @@ def query(text: str) -> Question:
 
 
 def read_web_page(answer: bytes, ended: bool) -> Answer | None:
-    """Return the result and the node's name from an HTTP answer, or None if more bytes may come."""
+    """Parse an HTTP response into the result and the node's name. Return None if it is incomplete."""
     head, separator, body = answer.partition(b"\r\n\r\n")
     lines = head.split(b"\r\n")
     lengths = [line.split(b":", 1)[1].strip() for line in lines[1:] if line.lower().startswith(b"content-length:")]
@@ -60,7 +59,7 @@ def read_web_page(answer: bytes, ended: bool) -> Answer | None:
 
 
 def read_query_result(answer: bytes, ended: bool) -> Answer | None:
-    """Return the result and the node's name from the messages of a PostgreSQL server, or None if more may come."""
+    """Parse PostgreSQL's messages into the result and the node's name. Return None if they are incomplete."""
     node, rest = "", answer
     while len(rest) >= 5:
         kind, (length,) = rest[:1], struct.unpack_from("!i", rest, 1)
@@ -70,7 +69,7 @@ def read_query_result(answer: bytes, ended: bool) -> Answer | None:
             case b"E":
                 return "error", ""
             case b"D":
-                node = _first_word(rest[11 : 1 + length])  # after the number of values, and the length of the first one
+                node = _first_word(rest[11 : 1 + length])  # skip the column count and the first value's length
             case b"C":
                 return "ok", node
             case _:

@@ -1,22 +1,20 @@
-"""Send a request to a service every few milliseconds, and record each result.
+"""Sends a request to a service every few milliseconds, and records each result.
 
-The demo and the benchmarks measure with this record how long a service was interrupted. `lab.outages` computes these
-times.
+The demo and the benchmarks use this record to measure downtime. `lab.outages` computes it.
 
     python -m quorate.lab.probes.prober --target 10.77.9.100:80 --record FILE
 
-At every tick the prober opens a new connection, even if earlier ones are still open. Therefore a silent server cannot
-slow the requests down. Each connection has its own time limit, so at most limit/tick connections are open. The prober
-writes one JSON line as soon as the result of a probe is known:
+At every tick the prober opens a new connection, even if earlier ones are still open. So an unresponsive server cannot
+slow down the requests. Each connection has its own timeout, so at most timeout/tick connections are open. The prober
+writes one JSON line as soon as a probe's result is known:
 
     {"sent_ms": 81234.071, "result": "ok", "latency_ms": 0.83, "node": "node2"}
 
-`sent_ms` is the boot time, which all nodes of a lab share. `result` is `ok` for status 200 and a complete body, and
-`status` for any other status. `result` is `closed` if the connection ended too early, and `limit` if the time limit was
-exceeded. For any other error, `result` is the system's name of the error, such as `ECONNREFUSED`. `node` is the first
-word of the body. With `--query`, the service is a PostgreSQL server (`lab.probes.probe_answers`), and `result` can be
-`error`. After SIGTERM or SIGINT the prober starts no new probe, waits for the last ones within their limit, and exits
-with status 0.
+`sent_ms` is the boot time, which all nodes of a lab share. `result` is `ok` for status 200 and a complete body,
+`status` for any other status, `closed` if the connection closed early, and `limit` on timeout. For any other error, it
+is the errno name, such as `ECONNREFUSED`. `node` is the first word of the body. With `--query`, the service is a
+PostgreSQL server (`lab.probes.probe_answers`), and `result` can be `error`. After SIGTERM or SIGINT, the prober starts
+no new probe, waits until the open ones finish or time out, and exits with status 0.
 """
 
 from __future__ import annotations
@@ -45,7 +43,7 @@ _RESET_ON_CLOSE: Final = struct.pack("ii", 1, 0)
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The options of the prober: the target, the interval, the time limit of a probe, the record, the question."""
+    """The prober's options: target, interval, probe timeout, record file and protocol."""
 
     host: str
     port: int
@@ -57,7 +55,7 @@ class Settings:
 
 @dataclass(slots=True, eq=False)
 class _Probe:
-    """A request that has no result yet, with its open connection."""
+    """A request in flight, with its open connection."""
 
     socket: socket.socket
     sent_s: float
@@ -66,14 +64,14 @@ class _Probe:
 
 
 class Prober:
-    """Sends requests to one target until a signal stops the prober."""
+    """Probes one target until a signal arrives."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         found = socket.getaddrinfo(settings.host, settings.port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
         self._family, self._address = found[0][0], found[0][4]
         self._selector = selectors.DefaultSelector()
-        self._in_flight: deque[_Probe] = deque()  # oldest first; all have the same limit
+        self._in_flight: deque[_Probe] = deque()  # oldest first; all have the same timeout
         self._file = os.open(settings.record, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
         self._stop_read, stop_write = os.pipe()
         os.set_blocking(stop_write, False)
@@ -84,14 +82,13 @@ class Prober:
         self._selector.register(self._stop_read, selectors.EVENT_READ)
 
     def run(self) -> None:
-        """Send requests until a signal arrives, then wait for the last answers."""
+        """Send requests until a signal arrives, then wait for the last responses."""
         due_s = boot_time_s()
         while not self._stopping or self._in_flight:
             now = boot_time_s()
             if not self._stopping and now >= due_s:
                 self._open(now)
-                # If this process has missed ticks, it does not repeat them, because many requests at once would measure
-                # nothing.
+                # Skip missed ticks, because a burst of requests would measure nothing.
                 due_s += self._settings.every_s * (1 + math.floor((now - due_s) / self._settings.every_s))
             wakes = [] if self._stopping else [due_s]
             if self._in_flight:
@@ -109,8 +106,7 @@ class Prober:
 
     def _open(self, now: float) -> None:
         probe = _Probe(socket.socket(self._family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK), now)
-        # Reset each connection when it is closed. Without the reset, thousands of connections would stay in TIME_WAIT
-        # and use up the ports.
+        # Close with a reset, or thousands of connections would stay in TIME_WAIT and exhaust the ports.
         probe.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE)
         self._in_flight.append(probe)
         self._selector.register(probe.socket, selectors.EVENT_WRITE, probe)
@@ -159,7 +155,7 @@ def _error_name(code: int) -> str:
 
 
 def main(arguments: list[str]) -> None:
-    """Read the command line and run the prober."""
+    """Parse the command line and run the prober."""
     parser = argparse.ArgumentParser(
         prog="quorate.lab.probes.prober", description="Ask a service every few milliseconds."
     )

@@ -1,10 +1,10 @@
-"""Run a prober on the client's network during a `with` block, to measure interruptions of a service.
+"""Runs a prober on the client network during a `with` block, to measure a service's outages.
 
-For example, this measures the outages after a loss of power:
+For example, this measures the outages after a power loss:
 
     with probing(lab, "10.77.9.100:80", path):
         lab.power_off(1)
-    found = outages(read(path))
+    found = find_outages(read_probes(path))
 """
 
 from __future__ import annotations
@@ -28,16 +28,16 @@ END_LIMIT_S: Final = 10.0
 def probing(
     lab: Lab, target: str, path: Path, options: Sequence[str] = (), program: str = "quorate.lab.probes.prober"
 ) -> Iterator[None]:
-    """Send probes to the target during this context. `options` are further options of the prober.
+    """Probe the target during the `with` block. `options` are extra options for the prober.
 
-    The first probe is complete before the context begins, and all probes are complete when it ends.
+    The first probe completes before the block starts, and all probes have completed when it ends.
     """
     words = python_module(program, "--target", target, "--record", str(path), *options)
     # Without namespaces there is no client machine, and all nodes share one network.
     machine = lab.machine(CLIENT) if lab.plan.namespaces else lab.plan.node_machines[0]
     environment = (
         {**lab.backend.environment(machine)} if lab.plan.namespaces else None
-    )  # without a node's mark, because the prober goes on when nodes are killed
+    )  # without a node's marker, so that the prober survives when nodes are killed
     size_before = path.stat().st_size if path.exists() else 0
     prober = subprocess.Popen(
         lab.backend.network_command(machine, words), env=environment, stdin=subprocess.DEVNULL, start_new_session=True

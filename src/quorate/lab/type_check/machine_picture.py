@@ -1,6 +1,6 @@
-"""Take a picture of a machine: its processes, addresses, routes, mounts, packet filters and systemd units.
+"""Takes a snapshot of a machine: its processes, addresses, routes, mounts, packet filters and systemd units.
 
-The difference between two pictures shows what a resource has left behind.
+The difference between two snapshots shows what a resource has left behind.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from typing import Any, Final
 from quorate.files.mounts import all_mounts
 
 OWN_PROCESSES: Final = ("quorate.adapters.process.helper", "quorate-sandbox")
-"""Parts of the command lines of processes that belong to the facilities, and not to a resource."""
+"""Command line fragments of the processes that belong to the facilities, not to a resource."""
 PROGRAM_LIMIT_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Part:
-    """One part of a machine, such as a mount. `kind` is a kind of resource handle, if there is one for such parts."""
+    """One item on a machine, such as a mount. `kind` is the kind of resource handle, if one exists for it."""
 
     kind: str
     words: str
@@ -30,7 +30,7 @@ class Part:
 
 
 def take_picture() -> frozenset[Part]:
-    """Return all parts of this machine that a resource could have made."""
+    """Return all items on this machine that a resource could have created."""
     return frozenset(
         (*_processes(), *_network(), *_mounts(), *_lines("packet filter", "nft", "list", "ruleset"), *_units())
     )
@@ -44,7 +44,7 @@ def _processes() -> Iterator[Part]:
             words = (folder / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
             state = (folder / "stat").read_text().rpartition(")")[2].split()[0]
         except OSError:
-            continue  # the process has ended meanwhile
+            continue  # the process has already exited
         if words and state != "Z" and not any(own in words for own in OWN_PROCESSES):
             yield Part("process", words, int(folder.name))
 
@@ -56,7 +56,7 @@ def _network() -> Iterator[Part]:
             yield Part("address", f"{address['local']}/{address['prefixlen']} on {link['ifname']}")
     for version in ("-4", "-6"):
         for route in _json("ip", version, "-json", "route", "show", "table", "all"):
-            if route.get("protocol") != "kernel":  # the kernel makes routes for each address
+            if route.get("protocol") != "kernel":  # the kernel creates routes for each address
                 target = " ".join(str(route[key]) for key in ("gateway", "dev") if key in route)
                 yield Part("route", f"{route['dst']} by {target}")
 
@@ -73,7 +73,7 @@ def _units() -> Iterator[Part]:
 
 
 def _lines(kind: str, *words: str) -> Iterator[Part]:
-    """Return a part for each line that a program prints. Return nothing if the machine has no such program."""
+    """Yield one item per output line of a program, or nothing if the program is missing."""
     try:
         done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=PROGRAM_LIMIT_S)
     except (OSError, subprocess.TimeoutExpired):

@@ -1,4 +1,4 @@
-"""Run a resource type on a machine of a lab that is made only for this check, and return the results."""
+"""Runs a resource type on a throwaway lab machine, and returns the results."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ from quorate.runtime.own_programs import python_module
 from quorate.schema.resource_types import TypeCheck
 
 SILENCE_LIMIT_S: Final = 600.0
-"""The longest time for the check of one rule."""
+"""Timeout for checking one rule."""
 
 
 def check_on_machine(
     manifest: Manifest, file: Path | None, properties: Mapping[str, PropertyValue], say: Callable[[str], None]
 ) -> tuple[TypeCheck, ...]:
-    """Run a resource type on a lab machine through its life. Raises LabError, and Refused if the properties are wrong.
+    """Run a resource type through its lifecycle on a lab machine. Raises LabError, or Refused for invalid properties.
 
-    `file` contains the type, if the type is not part of a package. `say` gets the name of each rule before its check.
-    A type that runs systemd units gets a machine with systemd.
+    `file` contains the type, unless it is part of a package. `say` gets each rule's name before it is checked. A type
+    that runs systemd units gets a machine with systemd.
     """
     complete_properties(manifest, properties)
     if not can_use_namespaces():
@@ -52,9 +52,9 @@ def check_on_machine(
 def run_trial_on(
     lab: Lab, target: str, properties: Mapping[str, PropertyValue], say: Callable[[str], None]
 ) -> Iterator[TypeCheck]:
-    """Check a type on the first machine of a lab, and return the result of each check.
+    """Check a type on the lab's first machine, and yield the result of each rule.
 
-    `target` is the name or the file of the type. If the type ends the process, the rule of this moment is broken.
+    `target` is the type's name or file. If the type exits the process, the rule being checked fails.
     """
     machine, rule = lab.machine(1), "the type can be loaded"
     with subprocess.Popen(
@@ -79,7 +79,7 @@ def run_trial_on(
 
 
 def _next_line(process: subprocess.Popen[bytes]) -> bytes:
-    """Return the next line of a process, or nothing if it has ended. Kill a process that is silent for too long."""
+    """Return a process's next output line, or nothing if it has exited. Kill it on timeout."""
     assert process.stdout is not None
     timer = threading.Timer(SILENCE_LIMIT_S, process.kill)
     timer.start()

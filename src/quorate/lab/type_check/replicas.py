@@ -1,7 +1,7 @@
-"""Check a replicated type: a cluster of three machines fails in many ways, while clients write.
+"""Tests a replicated type: injects many kinds of failure into a three-node cluster while clients write.
 
-The cluster, the type and its programs are real. The author of the type only says how a client writes a number, and how
-it reads all of them. The check knows which numbers were acknowledged, and looks for them after each failure.
+The cluster, the type and its programs are real. The type's author only supplies commands that write a number and read
+all numbers. The test tracks which writes were acknowledged, and verifies them after each failure.
 """
 
 from __future__ import annotations
@@ -35,15 +35,15 @@ ADDRESS: Final = "10.77.9.120"
 WRITERS: Final = 4
 WRITE_LIMIT_S: Final = 10
 READY_LIMIT_S: Final = 120.0
-"""The longest wait until clients can write again, or until all replicas are complete."""
+"""Timeout until clients can write again, or until all replicas are in sync."""
 REACTION_S: Final = 5.0
-"""The time in which a cluster has usually reacted to the loss of a node."""
+"""The typical time for a cluster to react to the loss of a node."""
 RETURN_S: Final = 1.5
-"""The time in which a small replica has usually got the differences from the primary."""
+"""The typical time for a small replica to catch up with the primary."""
 CHANGES: Final = 20
-"""How many changes must be acknowledged after a failure."""
+"""How many writes must be acknowledged after a failure."""
 FIRST_ATTEMPTS: Final = 3
-"""How often the first number is written at most. Nothing has failed yet at this time."""
+"""Maximum attempts for the first write, before any failure is injected."""
 FIRST_READ_LIMIT_S: Final = 2.0
 
 _WRITE_EACH: Final = read_script(__file__, "write-each", WRITE_LIMIT_S=WRITE_LIMIT_S)
@@ -51,16 +51,16 @@ _INSTALL: Final = read_script(__file__, "install")
 
 
 class ClientCommands(LocalValue, kw_only=True):
-    """The shell commands of a client. They find the address of the group in the variable ADDRESS."""
+    """A client's shell commands. The variable ADDRESS holds the group's virtual IP."""
 
     write: str
-    """Writes the number in the variable NUMBER. Ends with status 0 only if the change was acknowledged."""
+    """Writes the number in the variable NUMBER. Exits with status 0 only if the write was acknowledged."""
     read: str
     """Prints all numbers that were written."""
 
 
 class Clients:
-    """Clients that write one number after the other during this context, and remember which were acknowledged."""
+    """Clients that write consecutive numbers during a `with` block, and record which were acknowledged."""
 
     def __init__(self, lab: Lab, commands: ClientCommands, address: str) -> None:
         self.acknowledged: set[int] = set()
@@ -87,7 +87,7 @@ class Clients:
     def _write(self) -> None:
         words = self._command(*shell_command(_WRITE_EACH, self._commands.write))
         with (
-            contextlib.suppress(BrokenPipeError),  # the check was interrupted, and the machine is already removed
+            contextlib.suppress(BrokenPipeError),  # the check was interrupted, and the machine is gone
             (self._lab.folder / "clients.log").open("ab") as log,
             subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True) as shell,
         ):
@@ -102,14 +102,14 @@ class Clients:
                         self._changed.notify_all()
 
     def try_commands(self) -> None:
-        """Write one number and read it, while the database works. Raise LabError if a command does not do its work."""
+        """Write and read back one number while the database is healthy. Raise LabError if a command fails."""
         number = self._write_one()
         if number not in self._read(FIRST_READ_LIMIT_S):
             problem = f"it does not print the number {number}, which --write has written"
             raise LabError("check_client_failed", option="--read", problem=problem)
 
     def _write_one(self) -> int:
-        """Write one number, and return it. Raise LabError if the command fails again and again."""
+        """Write one number and return it. Raise LabError if the command keeps failing."""
         problem = ""
         for number in itertools.islice(self._numbers, FIRST_ATTEMPTS):
             done = self._run(f"NUMBER={number}", "timeout", str(WRITE_LIMIT_S), "sh", "-c", self._commands.write)
@@ -123,7 +123,7 @@ class Clients:
         return subprocess.run(command, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
 
     def _read(self, limit_s: float) -> set[int]:
-        """Return the numbers that the database has. Repeat a command that fails for `limit_s`, then raise LabError."""
+        """Return the numbers in the database. Retry a failing command for `limit_s`, then raise LabError."""
         deadline_s = time.monotonic() + limit_s
         while (done := self._run("sh", "-c", self._commands.read)).returncode != 0:
             if time.monotonic() > deadline_s:
@@ -135,25 +135,25 @@ class Clients:
         return {int(word) for word in words}
 
     def can_write(self) -> bool:
-        """Wait until more changes are acknowledged. Return False if that takes too long."""
+        """Wait until more writes are acknowledged. Return False on timeout."""
         with self._changed:
             wanted = len(self.acknowledged) + CHANGES
             return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, READY_LIMIT_S)
 
     def lost(self) -> set[int]:
-        """Return the acknowledged numbers that the present primary does not have. Raise LabError."""
+        """Return the acknowledged numbers that the current primary lacks. Raises LabError."""
         with self._changed:
             acknowledged = set(self.acknowledged)
         return acknowledged - self._read(READY_LIMIT_S)
 
     def forget(self, numbers: set[int]) -> None:
-        """Do not look for these numbers again."""
+        """Exclude these numbers from later checks."""
         with self._changed:
             self.acknowledged -= numbers
 
 
 class ReplicaTrial:
-    """Lets a replicated group fail. Each kind of failure is a context, and its end repairs everything."""
+    """Injects failures into a replicated group. Each is a context manager that repairs everything on exit."""
 
     def __init__(self, scenario: Scenario, group: str, choose: random.Random) -> None:
         self._scenario, self._lab, self._group, self._choose = scenario, scenario.lab, group, choose
@@ -170,7 +170,7 @@ class ReplicaTrial:
         }
 
     def wait_for_replicas(self) -> None:
-        """Wait until the group is online, and all its replicas are complete and follow the primary. Raise LabError."""
+        """Wait until the group is online and all its replicas are in sync with the primary. Raises LabError."""
 
         def all_follow() -> bool:
             group = self._show()
@@ -227,7 +227,7 @@ class ReplicaTrial:
 
     @contextlib.contextmanager
     def _kill(self) -> Iterator[None]:
-        self._lab.kill(self._owner(), ["host"])  # all its programs end with the resource host
+        self._lab.kill(self._owner(), ["host"])  # all its programs die with the resource host
         yield
 
     @contextlib.contextmanager
@@ -241,7 +241,7 @@ class ReplicaTrial:
     def _loss_of_two(self) -> Iterator[None]:
         lost = self._others("")[1:]
         self._lab.power_off(lost[0])
-        time.sleep(self._choose.uniform(0.0, REACTION_S))  # before, while or after the cluster reacts
+        time.sleep(self._choose.uniform(0.0, REACTION_S))  # before, during or after the cluster's reaction
         self._lab.power_off(lost[1])
         self._choose.shuffle(lost)
         for name in lost:
@@ -263,7 +263,7 @@ class ReplicaTrial:
 
     @contextlib.contextmanager
     def _loss_of_all(self) -> Iterator[None]:
-        """Only data that the replicas have synced to their disks survive this."""
+        """Only data that the replicas have synced to disk survives this."""
         nodes = self._others("")
         for name in nodes:
             self._lab.power_off(name)
@@ -284,10 +284,10 @@ def check_replicas(
     seed: int,
     say: Callable[[str], None],
 ) -> tuple[TypeCheck, ...]:
-    """Run a replicated type on three machines that fail in random ways. Raise LabError.
+    """Run a replicated type on three machines that fail in random ways. Raises LabError.
 
-    `file` contains the type, if the type is not part of a package. `options` are the options of `quorate resource
-    create` with the properties of the resource. `say` gets each failure before it happens.
+    `file` contains the type, unless it is part of a package. `options` are the `quorate resource create` options with
+    the resource's properties. `say` gets each failure before it is injected.
     """
     if not can_use_namespaces():
         raise LabError("check_needs_root", type=manifest.name)
@@ -313,23 +313,23 @@ def check_replicas(
 
 
 def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str]) -> None:
-    """Create the group with its address and the replicas, and bring it online. Raise LabError."""
+    """Create the group with its virtual IP and the replicas, and bring it online. Raises LabError."""
     address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
-    # After a complete stop, the group must not wait for a node that the check has switched off (decision 0083).
+    # After a full stop, the group must not wait for a node that the test has powered off (decision 0083).
     scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
     scenario.cli(1, "group", "create", GROUP)
     scenario.cli(1, "resource", "create", "address", "--group", GROUP, *address)
     loss = () if manifest.keeps_acknowledged_changes else ("--acceptable-loss", "any")
     scenario.cli(1, "resource", "create", "replicas", "--group", GROUP, "--type", manifest.name, *loss, *options)
-    scenario.cli(1, "group", "start", GROUP, "--wait", "--timeout", "50")  # it gives the reason before it is killed
+    scenario.cli(1, "group", "start", GROUP, "--wait", "--timeout", "50")  # reports why before it is killed
 
 
 def let_fail(
     trial: ReplicaTrial, clients: Clients, rounds: int, say: Callable[[str], None], *, may_lose: bool = False
 ) -> tuple[TypeCheck, ...]:
-    """Let the group fail `rounds` times while clients write, but stop after the first fault.
+    """Inject `rounds` failures while clients write, stopping at the first fault.
 
-    Return one result for each kind of failure. With `may_lose`, the loss of acknowledged changes is only advice.
+    Return one result per kind of failure. With `may_lose`, lost acknowledged writes are only advisory.
     """
     results: dict[str, TypeCheck] = {}
     kinds = itertools.cycle(trial.failures.items())
@@ -351,7 +351,7 @@ def let_fail(
 def _outage(
     trial: ReplicaTrial, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: Clients
 ) -> str:
-    """Let the group fail in one way. Return why clients cannot write again, or an empty text. Raise LabError."""
+    """Inject one failure. Return why clients cannot write afterwards, or "". Raises LabError."""
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail
     with failure():
         if not clients.can_write():
@@ -360,7 +360,7 @@ def _outage(
 
 
 def _loss(clients: Clients) -> str:
-    """Return which acknowledged changes were lost since the last call, or an empty text. Raise LabError."""
+    """Describe the acknowledged writes lost since the last call, or return "". Raises LabError."""
     if lost := clients.lost():
         words = f"{len(lost)} of {len(clients.acknowledged)} acknowledged changes are missing, for example {min(lost)}"
         clients.forget(lost)

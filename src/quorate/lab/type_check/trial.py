@@ -1,10 +1,10 @@
-"""Run a resource type through its life on a lab machine, and judge it.
+"""Runs a resource type through its lifecycle on a lab machine, and checks it against the rules.
 
     python -m quorate.lab.type_check.trial TYPE|FILE
 
-`on_machine` starts this program there. The program reads a `TrialRequest` from standard input. It prints a line with a
-`TrialAnswer` when the check of a rule begins or ends. It calls the methods of the type directly, with the same
-facilities that a resource host offers. So it can interrupt the type at any moment.
+`on_machine` starts this program there. It reads a `TrialRequest` from standard input, and prints a `TrialAnswer` line
+when the check of a rule starts or ends. It calls the type's methods directly, with the same facilities as a resource
+host, so it can interrupt the type at any moment.
 """
 
 from __future__ import annotations
@@ -39,36 +39,36 @@ from quorate.sdk.resource_type import ResourceFailed, ResourceProblem, ResourceT
 from quorate.sdk.testing import Blocked, end_if_blocked
 
 CALL_LIMIT_S: Final = 60.0
-"""The longest time for one call of a method."""
+"""Timeout for one method call."""
 UNWIND_LIMIT_S: Final = 10.0
-"""The longest wait for a cancelled start. A resource host also calls `terminate` if a cancelled start goes on."""
+"""How long to wait for a cancelled start. A resource host also calls `terminate` if a cancelled start continues."""
 EFFECT_LIMIT_S: Final = 2.0
-"""The longest time until the end of a program is reported, or until the kernel has removed something."""
+"""Timeout for a program's exit to be reported, or for the kernel to remove something."""
 INTERRUPTIONS: Final = (0.0, 0.3, 0.7)
-"""The moments at which a start is interrupted, as parts of its normal duration."""
+"""The points at which a start is interrupted, as fractions of its normal duration."""
 VALUES_LIMIT: Final = 8
-"""The largest number of properties that get a wrong value."""
+"""Maximum number of properties that get an invalid value."""
 
 SHARED_FOLDERS: Final = ("/home", "/mnt", "/opt", "/root", "/srv", "/usr", "/var/cache", "/var/spool", "/var/www")
-"""Folders of this computer that a machine without a disk of its own would change."""
+"""Host directories that a machine without its own disk would modify."""
 SOLVED_BY_UNKNOWN: Final = 'add "unknown" to handle_kinds. Then the group starts elsewhere only after proof'
 
 
 class TrialRequest(Value, frozen=True, kw_only=True):
-    """The properties of the resource for the trial."""
+    """The properties of the resource under test."""
 
     properties: dict[str, PropertyValue]
 
 
 class TrialAnswer(Value, frozen=True, kw_only=True):
-    """Says that the check of a rule begins, or what its result is."""
+    """Reports the start or the result of a rule's check."""
 
     begins: str = ""
     result: TypeCheck | None = None
 
 
 class Broken(Exception):
-    """Raised if a type breaks a rule. The text says how, and `remedy` says what its author can do."""
+    """Raised if a type violates a rule. The message says how, and `remedy` tells the author what to do."""
 
     def __init__(self, fault: str, remedy: str = "") -> None:
         super().__init__(fault)
@@ -76,11 +76,11 @@ class Broken(Exception):
 
 
 class NotApplicable(Exception):
-    """Raised if a rule has no meaning for this type, because it has no program."""
+    """Raised if a rule does not apply to this type, because it has no program."""
 
 
 class Trial:
-    """The trial of one resource type. Each rule is a method that raises Broken."""
+    """The conformance test of one resource type. Each rule is a method that raises `Broken`."""
 
     def __init__(self, kind: type[ResourceType], properties: Mapping[str, PropertyValue], launcher: Launcher) -> None:
         self._kind = kind
@@ -92,7 +92,7 @@ class Trial:
         self._start_s = 0.0
         """How long a normal start takes."""
         self._stays: list[Part] = []
-        """What was left after the end of all programs, and what the kernel does not end with the node."""
+        """What remained after all programs were killed, and so would outlive the node."""
         self._context: LabContext | None = None
 
     # Rules, in the order of their checks ------------------------------------------------------------------------------
@@ -126,7 +126,7 @@ class Trial:
         await self._require_nothing("after terminate", "let terminate remove everything that online makes")
 
     async def notices_end(self) -> None:
-        """The end of the program is noticed."""
+        """The exit of the program is detected."""
         async with self._online() as (resource, programs):
             if not programs:
                 raise NotApplicable
@@ -139,12 +139,12 @@ class Trial:
                 raise Broken("is_alive returned True after all programs had been killed", remedy)
 
     async def notices_freeze(self) -> None:
-        """A frozen program is noticed."""
+        """A frozen program is detected."""
         async with self._online() as (resource, programs):
             if not programs:
                 raise NotApplicable
             _signal(programs, signal.SIGSTOP)
-            await _until(lambda: all(map(is_stopped, filter(None, programs))))  # until then, a program can still answer
+            await _until(lambda: all(map(is_stopped, filter(None, programs))))  # until then, it can still respond
             alive: object = False
             with contextlib.suppress(Broken):
                 alive = await self._call(resource, "is_alive")
@@ -159,7 +159,8 @@ class Trial:
             interrupted = await self._new()
             starting = start_task(interrupted.online(), "online", raises=Exception)
             await asyncio.sleep(part * self._start_s)
-            # Unlike a killed host, the start still runs, and can be ending the same things. The second kill must work.
+            # Unlike in a killed host, the start still runs and may be removing the same things. The second kill must
+            # work.
             with contextlib.suppress(OSError, KeyError):
                 await self._kill_all()
             starting.cancel()
@@ -176,7 +177,7 @@ class Trial:
         )
 
     async def declares_what_stays(self) -> None:
-        """The manifest names everything that the kernel does not end with the node."""
+        """The manifest declares everything that outlives the node."""
         await self._come_online(await self._new())
         await self._kill_all()
         left = await self._left()
@@ -204,7 +205,7 @@ class Trial:
         except Broken:
             await self._call(resource, "terminate")
         else:
-            # Some resources start their programs later, as a scheduled job does. They work with nothing on the machine.
+            # Some resources, like scheduled jobs, start their programs later. They work with nothing on the machine.
             if await self._left() or not await self._is_alive(resource):
                 remedy = "start programs with context.processes, and do not catch its errors"
                 raise Broken("online succeeded although the node had no lease", remedy)
@@ -218,7 +219,7 @@ class Trial:
             raise Broken("nothing was left after the end of all programs, but the type demands a proof", remedy)
 
     async def refuses_wrong_values(self) -> None:
-        """Wrong values give an error with a reason, and leave nothing."""
+        """Invalid values give an error with a reason, and leave nothing behind."""
         for definition in [one for one in self._kind.manifest.properties if one.name in self._given][:VALUES_LIMIT]:
             wrong = _wrong_value(definition)
             try:
@@ -242,18 +243,18 @@ class Trial:
     # Steps ------------------------------------------------------------------------------------------------------------
 
     def last_line(self) -> list[str]:
-        """Return the last line that the type or its program has logged, if there is one."""
+        """Return the last line that the type or its program logged, if any."""
         return self._context.lines[-1:] if self._context is not None else []
 
     async def end(self) -> None:
-        """Remove what a broken rule may have left, so that the next check begins as the first one."""
+        """Remove whatever a failed rule left behind, so that the next check starts from a clean state."""
         with contextlib.suppress(Exception):
             await self._call(await self._new(), "terminate")
         await self._kill_all()
         _signal([part.pid for part in take_picture() - self._before], signal.SIGKILL)
 
     async def _new(self, properties: Mapping[str, PropertyValue] | None = None) -> ResourceType:
-        """Return a new instance of the type, as a new resource host would make it."""
+        """Return a new instance of the type, as a new resource host would create it."""
         if self._context is not None:
             self._context.has_lease = False
             self._context.address_table.close()
@@ -264,7 +265,7 @@ class Trial:
         return resource
 
     async def _call(self, resource: ResourceType, method: str) -> object:
-        """Call a method of the type. Raise Broken if it fails or does not return in time."""
+        """Call a method of the type. Raise `Broken` if it fails or times out."""
         function: Callable[[], Awaitable[object]] = getattr(resource, method)
         try:
             with end_if_blocked(CALL_LIMIT_S + EFFECT_LIMIT_S):
@@ -280,7 +281,7 @@ class Trial:
             raise Broken(f"{method} raised {problem!r}") from problem
 
     async def _is_alive(self, resource: ResourceType) -> bool:
-        """Return the answer of `is_alive`. A type may say no with ResourceFailed, to give a reason."""
+        """Return the result of `is_alive`. A type may raise ResourceFailed instead of False, to give a reason."""
         try:
             return bool(await self._call(resource, "is_alive"))
         except Broken as broken:
@@ -298,23 +299,23 @@ class Trial:
 
     @contextlib.asynccontextmanager
     async def _online(self) -> AsyncIterator[tuple[ResourceType, list[int]]]:
-        """Run a resource, and return it with the ids of its processes."""
+        """Run a resource, and yield it with the PIDs of its processes."""
         resource = await self._new()
         await self._come_online(resource)
         yield resource, [part.pid for part in take_picture() - self._before if part.kind == "process"]
         await self._call(resource, "terminate")
 
     async def _kill_all(self) -> None:
-        """End everything that the facilities have made, as the sentinel does if a resource host ends."""
+        """Remove everything that the facilities created, as the sentinel does if a resource host exits."""
         if self._context is not None:
-            self._context.has_lease = False  # the tasks of the type would end with its host, so they may start nothing
+            self._context.has_lease = False  # the type's tasks would die with its host, so they may start nothing
             await self._context.processes.end_all()
             await self._context.units.end_all()
             await self._context.mounts.end_all()
             await self._context.addresses.end_all()
 
     async def _left(self) -> list[Part]:
-        """Return what is on the machine that was not there before. Wait a moment for the kernel."""
+        """Return what is new on the machine, after giving the kernel a moment to clean up."""
         await _until(lambda: take_picture() <= self._before)
         return sorted(take_picture() - self._before)
 
@@ -323,7 +324,7 @@ class Trial:
             raise Broken(f"this was left {moment}: {_words(left)}", remedy)
 
     async def refresh_addresses(self) -> None:
-        """Extend the lifetimes of addresses again and again, as the watchdog thread of a host does."""
+        """Keep extending the lifetimes of addresses, as a resource host's watchdog thread does."""
         while True:
             await asyncio.sleep(PROLONG_INTERVAL_S / 2)
             if self._context is not None:
@@ -331,11 +332,11 @@ class Trial:
 
 
 def _wrong_value(definition: PropertyDefinition) -> PropertyValue:
-    """Return a value that has the right form, but cannot work."""
+    """Return a well-formed value that cannot work."""
     if definition.kind in (PropertyKind.INTEGER, PropertyKind.NUMBER):
         return definition.maximum if definition.maximum is not None else 2**31 - 1
     if definition.form in (PropertyForm.ABSOLUTE_PATH, PropertyForm.COMMAND_LINE):
-        return "/proc/nowhere/quorate"  # no type can create this path, which would stay on the real computer
+        return "/proc/nowhere/quorate"  # no type can create this path, so nothing is left on the host
     return ["nowhere"] if definition.kind is PropertyKind.STRINGS else "nowhere"
 
 
@@ -351,7 +352,7 @@ def _words(parts: list[Part]) -> str:
 
 
 async def _until(holds: Callable[[], bool]) -> bool:
-    """Wait until the condition is true. Return False if it is still false after EFFECT_LIMIT_S."""
+    """Poll until the condition is true. Return False if it is still false after `EFFECT_LIMIT_S`."""
     deadline_s = time.monotonic() + EFFECT_LIMIT_S
     while not holds():
         if time.monotonic() > deadline_s:
@@ -363,7 +364,7 @@ async def _until(holds: Callable[[], bool]) -> bool:
 async def run_trial(
     kind: type[ResourceType], properties: Mapping[str, PropertyValue], answer: Callable[[TrialAnswer], object]
 ) -> None:
-    """Check every rule, and pass the results to `answer`. Without a successful start, nothing else can be checked."""
+    """Check every rule, and pass the results to `answer`. Stop early if the resource cannot start."""
     launcher = Launcher()
     trial = Trial(kind, properties, launcher)
     refreshing = start_task(trial.refresh_addresses(), "addresses")
@@ -395,9 +396,9 @@ async def run_trial(
 
 
 def _prepare_machine() -> None:
-    """Let the machine change its own copy of the folders that it shares with this computer.
+    """Put overlays on the directories that the machine shares with the host.
 
-    Also make the folders in /run that services expect after a boot. A machine with systemd has both already.
+    Also create the directories in /run that services expect after a boot. A machine with systemd already has both.
     """
     if Path("/run/systemd/system").exists():
         return
@@ -414,9 +415,9 @@ def _prepare_machine() -> None:
 
 
 def main() -> None:
-    """Run the trial that the arguments describe."""
+    """Test the type named in the arguments."""
     answers = os.dup(1)
-    os.dup2(2, 1)  # what the type prints must not be among the answers
+    os.dup2(2, 1)  # keep the type's output out of the result stream
     _prepare_machine()
     properties = decode(sys.stdin.buffer.read(), TrialRequest).properties
     kind = load_from(Path(sys.argv[1])) if "/" in sys.argv[1] else find_type(sys.argv[1])
@@ -429,4 +430,4 @@ def main() -> None:
 
 if __name__ == "__main__":
     main()
-    os._exit(0)  # threads of the type must not delay the end
+    os._exit(0)  # the type's threads must not delay the exit

@@ -1,4 +1,4 @@
-"""Answer the programs of a resource that runs for a trial, as a cluster with one node and without a database."""
+"""A fake one-node cluster without a store, which serves the programs of the resource under test."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, j
 NODE: Final = "node1"
 KEYS: Final = "/v1/keys"
 STORED: Final = (f"{KEYS}/", "/v1/locks", "/v1/node-attributes/")
-"""The beginnings of the paths whose values are kept."""
+"""The prefixes of the paths whose values are stored."""
 
 
 class TrialCluster:
-    """Keeps what the programs of one resource report and store."""
+    """Holds what the programs of one resource report and store."""
 
     def __init__(self, properties: Mapping[str, PropertyValue]) -> None:
         self.reports = ProgramReports()
@@ -32,7 +32,7 @@ class TrialCluster:
         self._stored: dict[tuple[str, ...], ProgramAnswer] = {}
 
     async def answer(self, request: ProgramRequest) -> ProgramAnswer:
-        """Return the answer to a request. The answer to `GET /v1/stopping` comes when the resource is about to stop."""
+        """Handle a request. `GET /v1/stopping` blocks until the resource is about to stop."""
         match request.method, request.path:
             case "GET", "/v1/state":
                 names = {"cluster": "trial", "node": NODE, "group": "trial", "resource": "trial", "assignment": 1}
@@ -78,7 +78,7 @@ class TrialCluster:
 
 
 def _one_node() -> ClusterView:
-    """Return the view of a cluster with one node, which is up."""
+    """Return the view of a cluster with one node that is up."""
     view = ClusterView()
     records: dict[str, Value] = {
         f"{keys.SPEC_NODE}1": NodeSpec(node=1, name=NODE),

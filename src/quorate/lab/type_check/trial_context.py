@@ -1,4 +1,4 @@
-"""Offer a resource type on a lab machine the same facilities that a resource host offers."""
+"""Gives a resource type on a lab machine the same facilities as a resource host."""
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
 
@@ -27,7 +27,7 @@ from quorate.sdk.memory import RecordingContext
 
 
 class LabContext(RecordingContext):
-    """The context of a resource type, with real facilities, but without a cluster."""
+    """A resource type's context with real facilities, but without a cluster."""
 
     name = "trial"
     node = NODE

@@ -1,1 +1,1 @@
-"""Say what each page shows. These functions get the answers of the service, and know no browser."""
+"""View models: these functions turn the daemon's responses into page content, and know nothing of HTTP."""

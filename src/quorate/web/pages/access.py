@@ -25,11 +25,11 @@ _ROLES: Final = (
 _AGENTS: Final = ("fence_ipmilan", "fence_redfish", "fence_idrac", "fence_ilo5", "fence_pve", "fence_virsh")
 _ACTIONS: Final = (("off", "switch it off"), ("reboot", "restart it"))
 PLUG: Final = "plug:"
-"""The beginning of the name of the field that says what a device calls a node."""
+"""Name prefix of the form fields that hold a node's plug on a fence device."""
 
 
 class _Number(LocalValue):
-    """A number or time of a fence device."""
+    """A numeric or duration setting of a fence device."""
 
     name: str
     option: str
@@ -38,7 +38,7 @@ class _Number(LocalValue):
     hint: str
 
     def text(self, device: NewFenceDevice | FenceDeviceView) -> str:
-        """Return the value that a device has, as people type it."""
+        """Return the device's value, formatted as users type it."""
         return amount_text(getattr(device, self.name), self.unit)
 
 
@@ -52,7 +52,7 @@ _USUAL: Final = NewFenceDevice(name="", agent="", plugs={})
 
 
 def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
-    """Return the dialog that gives a user a password and a role. Without a name, it adds a user."""
+    """Return the dialog that sets a user's password and role. Without a name, it adds a user."""
     who, role, password = name or form.get("name", "").strip(), form.get("role", role), form.get("password", "")
     return Dialog(
         title="Change {}" if name else "Add a user",
@@ -170,7 +170,7 @@ def _as_change(made: Dialog, present: FenceDeviceView, wanted: NewFenceDevice) -
 
 
 def _numbers(present: FenceDeviceView | None, form: Form) -> tuple[dict[str, str], dict[str, int], tuple[Problem, ...]]:
-    """Return the text and the value of each number of a device, and what is wrong. An empty field means the default."""
+    """Return the text and value of each numeric setting, and the problems. An empty field means the default."""
     texts, numbers, problems = dict[str, str](), dict[str, int](), list[Problem]()
     for one in _NUMBERS:
         shown = one.text(present) if present and one.text(present) != one.text(_USUAL) else ""
@@ -185,16 +185,16 @@ def _numbers(present: FenceDeviceView | None, form: Form) -> tuple[dict[str, str
 
 
 def _changed(wanted: NewFenceDevice, before: NewFenceDevice | FenceDeviceView) -> list[str]:
-    """Return the command-line options that set each number in which `wanted` differs from `before`."""
+    """Return the CLI options for the numeric settings in which `wanted` differs from `before`."""
     differing = (one for one in _NUMBERS if one.text(wanted) != one.text(before))
     return [word for one in differing for word in (one.option, one.text(wanted).replace(" ", ""))]
 
 
 def _parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
-    """Return the parameters that somebody has typed, and what is wrong with them. Secrets have their own field."""
+    """Parse the entered agent parameters, and return them with the problems. Secrets have their own field."""
     try:
         words = shlex.split(text)
-    except ValueError:  # somebody is still typing a quoted value
+    except ValueError:  # the user is still typing a quoted value
         words = text.split()
     pairs = {name: value for name, equals, value in (word.partition("=") for word in words) if name and equals}
     wrong = [word for word in words if word.find("=") < 1]

@@ -1,4 +1,4 @@
-"""Who is told about problems, and what they were told."""
+"""The alerts page, and the dialogs for alert receivers."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _SECRETS: Final[dict[AlertWay, tuple[tuple[str, str], ...]]] = {
     "webhook": (("token", "Token for the webhook"), ("url", "Address of the webhook, if it is a secret")),
     "command": (),
 }
-"""The secrets that each kind of receiver can have, with their words."""
+"""The secrets that each kind of receiver can have, with their labels."""
 STORED: Final = "is set, and never shown; if this field is empty, the stored value stays"
 
 
@@ -45,19 +45,19 @@ class AlertRow(LocalValue):
     what: str
     next_step: str
     ended: str
-    """When the problem ended, or an empty text if it still lasts."""
+    """When the problem ended, or "" if it is ongoing."""
     told: str
 
 
 class AlertsPage(LocalValue):
-    """The receivers, each with its target, and the last alerts."""
+    """The receivers with their targets, and the latest alerts."""
 
     receivers: tuple[tuple[AlertReceiverView, str], ...]
     alerts: tuple[AlertRow, ...]
 
 
 def alerts_page(summary: ClusterSummary, receivers: Iterable[AlertReceiverView], found: AlertList) -> AlertsPage:
-    """Return the content of the page."""
+    """Return the content of the alerts page."""
     return AlertsPage(
         tuple((one, target_of(one)) for one in receivers), tuple(_row(summary, alert) for alert in found.alerts)
     )
@@ -90,7 +90,7 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
 
 
 def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, form: Form) -> Dialog:
-    """Return the dialog that changes a receiver. An empty field for a secret keeps the stored secret."""
+    """Return the dialog that changes a receiver. An empty secret field keeps the stored secret."""
     present = NewAlertReceiver(name=receiver.name, **{name: getattr(receiver, name) for name in _SETTINGS})
     wanted = _typed(form, present)
     return Dialog(
@@ -109,7 +109,7 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
 
 
 def _typed(form: Form, present: NewAlertReceiver) -> NewAlertReceiver:
-    """Return a receiver with everything that somebody has typed or chosen."""
+    """Return the receiver with the form's values applied."""
     way = next((one for one, _ in _WAYS if one == form.get("way")), present.way)
     return replace(
         present,
@@ -121,7 +121,7 @@ def _typed(form: Form, present: NewAlertReceiver) -> NewAlertReceiver:
 
 
 def _options(wanted: NewAlertReceiver, present: NewAlertReceiver) -> Iterator[str]:
-    """Return the options that make one receiver from another. The command line reads each secret from a file."""
+    """Yield the CLI options that turn `present` into `wanted`. The CLI reads each secret from a file."""
     for name in _SETTINGS:
         if getattr(wanted, name) != getattr(present, name):
             yield from (f"--{name}", getattr(wanted, name) or "-")
@@ -130,7 +130,7 @@ def _options(wanted: NewAlertReceiver, present: NewAlertReceiver) -> Iterator[st
 
 
 def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[Field, ...]:
-    """Return the fields that fit the way of the messages. `stored` has the names of the stored secrets."""
+    """Return the fields for the receiver's delivery mode. `stored` holds the names of the stored secrets."""
     way, server_hint = wanted.way, "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (

@@ -1,4 +1,4 @@
-"""How long each group worked in a month, and why it did not work."""
+"""The availability page: each group's uptime in a month, and the causes of its downtime."""
 
 from __future__ import annotations
 
@@ -10,35 +10,35 @@ from quorate.web.pages.long_lists import MOST_ROWS
 
 
 class GroupMonth(LocalValue):
-    """One group in one month."""
+    """One group's availability in one month."""
 
     group: str
     worked: str
-    """The part of the time in which the group worked, in percent."""
+    """The uptime, in percent."""
     away: str
-    """How long the group did not work, although it should have."""
+    """The downtime: how long the group did not work although it should have."""
     causes: tuple[tuple[str, str], ...]
-    """Each cause of interruptions, with their duration."""
+    """Each cause of downtime, with its total duration."""
 
 
 class AvailabilityPage(LocalValue):
-    """One page of the groups in a month, the lowest availability first."""
+    """One page of groups for a month, lowest availability first."""
 
     month: str
     former: str
-    """The month before, or an empty text if nothing is recorded for the present one."""
+    """The previous month, or "" if nothing is recorded for this one."""
     following: str
-    """The month after, or an empty text if it has not begun."""
+    """The next month, or "" if it has not started."""
     summary: str
     rows: tuple[GroupMonth, ...]
     last: str
-    """The last group on this page, or an empty text if no further group follows."""
+    """The last group on this page, or "" if this is the last page."""
 
 
 def availability_page(found: AvailabilityList, now: str, text: str, after: str) -> AvailabilityPage:
-    """Return the groups whose names contain `text`. `now` is the present month, such as 2026-12.
+    """Return the groups whose names contain `text`. `now` is the current month, such as 2026-12.
 
-    The page begins after the group `after`.
+    The page starts after the group `after`.
     """
     wanted = [one for one in found.groups if text.casefold() in one.group.casefold()]
     begin = next((number for number, one in enumerate(wanted, 1) if one.group == after), 0)
@@ -55,7 +55,7 @@ def availability_page(found: AvailabilityList, now: str, text: str, after: str) 
 
 
 def group_month(one: GroupAvailabilityView) -> GroupMonth:
-    """Return how long a group worked in a month, as text."""
+    """Format a group's availability in a month."""
     causes = tuple((capitalized(readable(cause.cause)), total(cause)) for cause in one.interruptions)
     return GroupMonth(one.group, percent(one), duration(one.interrupted_s), causes)
 

@@ -1,4 +1,4 @@
-"""The dialog of each change that people can make in the console."""
+"""The dialogs for the changes that users can make in the console."""
 
 from __future__ import annotations
 
@@ -32,80 +32,80 @@ from quorate.web.pages.settings import (
 Form = Mapping[str, str]
 ENDS_NODE: Final = frozenset(("stop", "restart", "evict"))
 MOVE_BACK: Final = "move-back"
-"""The act that moves several groups back to the nodes that they have left."""
+"""The action that moves several groups back to their previous nodes."""
 SETTING: Final = "set:"
-"""The beginning of the names of fields for the properties of a resource type, which can have any name."""
+"""Name prefix of the form fields for a resource type's properties, which can have any name."""
 
 
 class Field(LocalValue):
-    """One field of a dialog. With `values`, people choose one of them; otherwise, they type."""
+    """One field of a dialog: a drop-down list if it has `values`, otherwise a text input."""
 
     name: str
     words: str
     value: str
     values: tuple[tuple[str, str], ...] = ()
-    """Each value with its words."""
+    """Each value with its label."""
     hint: str = ""
     suggestions: tuple[str, ...] = ()
-    """Values that people can choose instead of typing."""
+    """Suggested values for a text input."""
     is_secret: bool = False
-    """True if the browser must not show what people type."""
+    """True if the browser must mask the input."""
     is_long: bool = False
-    """True if the value needs the whole width, as a command does."""
+    """True if the input needs the full width, like a command."""
     section: str = ""
-    """The heading of this field and of its neighbours with the same heading."""
+    """The heading that this field shares with its neighbors."""
 
 
 class Dialog(LocalValue):
-    """One change, with what has been chosen so far."""
+    """The dialog for one change, with the values entered so far."""
 
     title: str
-    """What the change does, such as `Take {} offline`. The name of the object fills the gap."""
+    """What the change does, such as `Take {} offline`. The object's name replaces `{}`."""
     name: str
     method: str
     path: str
-    """The path in the API."""
+    """The API path."""
     here: str
     """The path of this dialog."""
     back: str
-    """The path of the page that people see afterwards."""
+    """The path of the page to return to afterwards."""
     command: str
-    """The command that does the same."""
+    """The equivalent CLI command."""
     section: str
     body: Mapping[str, object] | Value = {}
     query: Mapping[str, str] = {}
     fields: tuple[Field, ...] = ()
     note: str = ""
     kept: Mapping[str, str] = {}
-    """Answers of former pages, which the dialog sends again."""
+    """Values from previous pages, which the dialog resubmits as hidden fields."""
     former_step: int = 0
-    """The step of the assistant to which people can go back, or 0."""
+    """The wizard step that the user can go back to, or 0."""
     role: str = "operator"
     typed_name: str = ""
-    """A name that people must type, because the change cannot be taken back."""
+    """A name that the user must type to confirm, because the change is irreversible."""
     ends_object: bool = False
-    """True if the object and its page do not exist any more afterwards."""
+    """True if the change deletes the object, and with it its page."""
     undo: str = ""
-    """The path of a dialog that undoes the change. If it is empty, the history can perhaps take the change back."""
+    """The path of a dialog that undoes the change. If empty, the history may still be able to revert it."""
     has_id: bool = True
-    """False if the console cannot choose the id of the change, because another node carries it out."""
+    """False if the console cannot choose the change id, because another node executes the change."""
     has_override: bool = False
-    """True if people can make the change although something forbids it."""
+    """True if the user can force the change although something forbids it."""
     problems: tuple[Problem, ...] = ()
-    """What is wrong with the fields, so that the cluster cannot be asked yet."""
+    """Validation errors in the fields, which prevent a request to the cluster."""
     loses: str = ""
-    """The node that the change switches off. The consequences are those of its loss."""
+    """The node that the change powers off. The consequences shown are those of losing it."""
     undoes: tuple[ValueChanges, ...] = ()
-    """The values of the past change that this one takes back."""
+    """The values of the past change that this one reverts."""
 
     @property
     def what(self) -> str:
-        """Return what the change does, with the name of the object."""
+        """Return the title with the object's name filled in."""
         return self.title.replace("{}", self.name)
 
 
 def act_dialog(here: str, kind: str, name: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
-    """Return the dialog of an act on an object, or None if there is no such act."""
+    """Return the dialog for an action on an object, or None if there is no such action."""
     found = next((one for one in ACTIONS.items() if one[0] == (kind, verb)), None)
     if found is None:
         return None
@@ -150,7 +150,7 @@ def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: C
 
 
 def _votes_left(summary: ClusterSummary, node: str) -> str:
-    """Return how many voters would be up without this node."""
+    """Return a sentence on how many voters would be up without this node."""
     store = summary.status.store
     if node not in store.voters_up:
         return ""
@@ -158,7 +158,7 @@ def _votes_left(summary: ClusterSummary, node: str) -> str:
 
 
 def _undo(kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary) -> str:
-    """Return the path of the dialog that undoes an act, or an empty text if no act does that."""
+    """Return the path of the dialog that undoes an action, or "" if there is none."""
     here = f"/{kind}/{quote(name, safe='')}"
     if verb == "move":
         return _path_back([(one.name, one.owner) for one in summary.status.groups if one.name == name and one.owner])
@@ -166,9 +166,9 @@ def _undo(kind: Kind, name: str, verb: str, action: Action, summary: ClusterSumm
 
 
 def several_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
-    """Return the dialog of an act on the groups that the field `group` names. Return None if there is nothing to do.
+    """Return the dialog for an action on the groups in the field `group`, or None if there is nothing to do.
 
-    With the verb `move-back`, the field `to` names a node for each group.
+    With the verb `move-back`, the field `to` names one node per group.
     """
     names, is_back = tuple(filter(None, form.get("group", "").split(","))), verb == MOVE_BACK
     verb = "move" if is_back else verb
@@ -201,7 +201,7 @@ def several_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) ->
 
 
 def _path_back(groups: Sequence[tuple[str, str]]) -> str:
-    """Return the path of the dialog that moves each of these groups to its node, or an empty text without groups."""
+    """Return the path of the dialog that moves each group to its node, or "" if there are no groups."""
     if len(groups) < 2:
         return next((f"/groups/{quote(name)}/move?{urlencode({'to': node})}" for name, node in groups), "")
     names, nodes = (",".join(found) for found in zip(*groups, strict=True))
@@ -209,7 +209,7 @@ def _path_back(groups: Sequence[tuple[str, str]]) -> str:
 
 
 def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyView], form: Form) -> Dialog:
-    """Return the dialog that changes one setting of an object, or several together."""
+    """Return the dialog that changes one or several settings of an object."""
     texts = typed_settings(kind, known, form)
     changed = texts if len(known) == 1 else changed_settings(kind, known, texts)
     values = {one.name: read_value(one.kind, texts[one.name]) for one in known if one.name in changed}
@@ -230,22 +230,22 @@ def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyVie
 
 
 def typed_settings(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
-    """Return the text in the field of each setting."""
+    """Return the text in each setting's field."""
     return {one.name: form.get(SETTING + one.name, in_words(kind, one.name, one.value)) for one in known}
 
 
 def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[str, str]) -> dict[str, str]:
-    """Return the texts that differ from the present values."""
+    """Return the texts that differ from the current values."""
     return {one.name: texts[one.name] for one in known if texts[one.name] != in_words(kind, one.name, one.value)}
 
 
 def setting_field(kind: str, known: PropertyView, text: str) -> Field:
-    """Return the field of a setting that all objects of a kind have."""
+    """Return the form field for a common setting of this kind of object."""
     definition, low, high = definition_of(kind, known.name), known.minimum, known.maximum
     named = tuple(word for _, word in definition.named_numbers) if definition is not None else ()
     choices, limits = known.choices or (("yes", "no") if known.kind == "boolean" else ()), ""
     if low is not None and high is not None:
-        if high - low < len(named):  # every number has a word
+        if high - low < len(named):  # every value has a name
             choices = named
         elif high != NEVER_MS:
             limits = f"{amount_text(low, known.unit)} to {amount_text(high, known.unit)}"
@@ -263,7 +263,7 @@ def setting_field(kind: str, known: PropertyView, text: str) -> Field:
 
 
 def cluster_dialog(here: str, verb: str) -> Dialog | None:
-    """Return the dialog of a remedy that is about the whole cluster, or None if there is none with this name."""
+    """Return the dialog for a cluster-wide action, or None if there is no such action."""
     known: dict[str, tuple[str, str, dict[str, object]]] = {
         "resume-failover": ("Resume failover", "quorate cluster resume-failover", {}),
         "end-maintenance": ("End the maintenance of the cluster", "quorate cluster maintenance --off", {"on": False}),
@@ -276,9 +276,9 @@ def cluster_dialog(here: str, verb: str) -> Dialog | None:
 
 
 def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
-    """Return the path of the dialog that takes a past change back, or an empty text if that is not possible.
+    """Return the path of the dialog that undoes a past change, or "" if that is impossible.
 
-    Groups that the change has moved can go back if nobody has moved them later, and if their former node is up.
+    Groups that the change moved can go back if they have not moved since and their previous node is up.
     """
     if past.objects:
         return f"/changes/{past.revision}/revert"
@@ -289,7 +289,7 @@ def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
 
 
 def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
-    """Return the dialog that takes a past change back."""
+    """Return the dialog that reverts a past change."""
     force = form.get("force") == "yes"
     words = ("quorate", "history", "revert", str(past.revision), *(("--force",) if force else ()))
     return Dialog(

@@ -1,4 +1,4 @@
-"""Drills: failures that people cause on purpose, and how long groups were away."""
+"""The drills page: injected failures, and the downtime that they caused."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from quorate.web.pages.dialog import Dialog, Field, Form
 from quorate.web.pages.long_lists import MOST_ROWS
 
 SCHEDULE: Final = "drill_interval_days,drill_hour,drill_kind"
-"""The settings of scheduled drills, as the path of their dialog names them."""
+"""The settings for scheduled drills, as listed in the path of their dialog."""
 KINDS: Final[Mapping[DrillKind, tuple[str, str]]] = {
     "drain": ("drain a node", "All groups leave the node, as before a maintenance. Then it takes groups again."),
     "crash": ("kill a resource", "Its processes are killed, and the cluster starts the resource again."),
     "kill": ("kill a node", "All processes of the node are killed. Its groups start elsewhere, and the node returns."),
     "isolate": ("isolate a node", "The node does not reach the others for some seconds. Its groups start elsewhere."),
 }
-"""What each kind of drill does, in short and in full."""
+"""The short and long description of each kind of drill."""
 _SIGNS: Final[Mapping[DrillState, str]] = {
     "starting": "wait",
     "running": "half",
@@ -43,21 +43,21 @@ class DrillRow(LocalValue):
     sign: str
     result: str
     recovery: str
-    """The time until the whole cluster worked again, or an empty text if that is not known."""
+    """The time until the whole cluster had recovered, or "" if unknown."""
     groups: str
-    """How long each group was away."""
+    """Each group's downtime."""
     is_active: bool
 
 
 class DrillsPage(LocalValue):
-    """The last drills, and when the next ones begin."""
+    """The latest drills and the drill schedule."""
 
     schedule: str
     rows: tuple[DrillRow, ...]
 
 
 def drills_page(summary: ClusterSummary, found: DrillList) -> DrillsPage:
-    """Return the content of the page."""
+    """Return the content of the drills page."""
     given = summary.status.properties
     days, hour = int(str(given.get("drill_interval_days") or 0)), int(str(given.get("drill_hour") or 0))
     often = "Every day" if days == 1 else f"Every {counted(days, 'day')}"
@@ -86,7 +86,7 @@ def _row(summary: ClusterSummary, one: DrillView) -> DrillRow:
 
 
 def drill_dialog(here: str, kind: str, summary: ClusterSummary, form: Form) -> Dialog | None:
-    """Return the dialog that begins a drill. Return None if there is no such kind of drill."""
+    """Return the dialog that starts a drill, or None if there is no such kind of drill."""
     known = next((one for one in KINDS if one == kind), None)
     if known is None:
         return None

@@ -1,4 +1,4 @@
-"""What the search field finds: objects and settings by their names, and acts such as `move web-shop`."""
+"""The search field: finds objects and settings by name, and actions such as `move web-shop`."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ WORDS: Final = {
     ("nodes", "remove"): "evict",
     ("nodes", "delete"): "evict",
 }
-"""Words that people type for acts with other names."""
+"""Synonyms that users type for actions."""
 PAGES: Final = frozenset(
     {"alerts", "availability", "changes", "drills", "fencing", "incidents", "networks", "quorum", "settings", "users"}
 )
-"""The pages that people can open by their names."""
+"""The pages that users can open by name."""
 
 
 class Found(LocalValue):
-    """One object whose name fits."""
+    """One object whose name matches."""
 
     kind: Kind | Literal["networks"]
     name: str
@@ -49,23 +49,23 @@ def find(status: ClusterStatus, text: str) -> tuple[Found, ...]:
 
 
 def _by_name(status: ClusterStatus) -> dict[str, Found]:
-    """Return all objects by their names in lower case. A resource needs no group if no other one has its name."""
+    """Return all objects by lowercase name. A resource with a unique name is also listed without its group."""
     objects = {found.name.casefold(): found for found in reversed(find(status, ""))}
     counts = Counter(name.rpartition("/")[2] for name in objects)
     return {own: found for name, found in objects.items() if counts[own := name.rpartition("/")[2]] == 1} | objects
 
 
 def find_page(text: str) -> str:
-    """Return the path of the page with this name, or an empty text if there is none."""
+    """Return the path of the page with this name, or "" if there is none."""
     name = text.strip().casefold()
     return f"/{name}" if name in PAGES else ""
 
 
 def owner_of_settings(status: ClusterStatus, text: str) -> tuple[Found | None, str]:
-    """Return the object whose settings the text means, and the rest of the text.
+    """Return the object named in a settings search, and the rest of the text.
 
-    `web priority` means settings of the object `web`. Without the name of an object, the text means settings of the
-    cluster.
+    `web priority` searches the settings of the object `web`. Without an object's name, the cluster's settings are
+    meant.
     """
     words = text.split()
     objects = _by_name(status)
@@ -77,13 +77,13 @@ def owner_of_settings(status: ClusterStatus, text: str) -> tuple[Found | None, s
 
 
 def find_settings(settings: Iterable[PropertyView], text: str) -> tuple[PropertyView, ...]:
-    """Return the settings whose names contain the text. People may use spaces and the names of WSFC."""
+    """Return the settings whose names contain the text. Spaces and WSFC names are accepted."""
     wanted = "_".join(text.casefold().split())
     return tuple(one for one in settings if wanted and wanted in f"{one.name} {one.alias}".casefold())
 
 
 def find_act(status: ClusterStatus, text: str) -> str:
-    """Return the path of the dialog that the text names, such as `move web-shop to n3`. Return "" if it names none."""
+    """Return the path of the dialog for a text such as `move web-shop to n3`, or "" if none matches."""
     words = text.split()
     objects = _by_name(status)
     named = [objects[word.casefold()] for word in words if word.casefold() in objects]

@@ -1,4 +1,4 @@
-"""What the nodes know about a service that does not exist yet, for the page that asks for its settings."""
+"""Preflight results for a service that does not exist yet, shown on its settings page in the wizard."""
 
 from __future__ import annotations
 
@@ -10,23 +10,23 @@ from quorate.schema.can_run import CanRunAnswer, CheckView
 
 
 class Finding(LocalValue):
-    """What the nodes have found out about one setting."""
+    """One preflight result for a setting."""
 
     what: str
     passed: bool
     lacking: tuple[str, ...] = ()
-    """The nodes that can be excluded, because only they lack something."""
+    """The nodes that fail the check while others pass, so that they can be excluded."""
 
 
 class Findings(LocalValue):
-    """What the nodes have found out about all settings."""
+    """The preflight results for all settings."""
 
     checks: tuple[CheckView, ...] = ()
     silent: tuple[str, ...] = ()
-    """The nodes that have not answered in time."""
+    """The nodes that timed out."""
 
     def at(self, setting: str) -> tuple[Finding, ...]:
-        """Return the findings about one setting. What works is only said if nothing is wrong."""
+        """Return the findings for one setting. Passed checks are reported only if none failed."""
         about = [check for check in self.checks if check.property == setting]
         if wrong := [check for check in about if not check.passed]:
             return tuple(map(_finding, wrong))
@@ -35,11 +35,11 @@ class Findings(LocalValue):
 
     @property
     def wrong(self) -> tuple[Finding, ...]:
-        """Return everything that is wrong."""
+        """Return all failed checks."""
         return tuple(_finding(check) for check in self.checks if not check.passed)
 
     def still_open(self, nodes: Collection[str]) -> str:
-        """Return what is wrong or unknown on the nodes that may run the service, as sentences; empty if nothing is."""
+        """Describe what failed or is unknown on the nodes that may run the service. Return "" if nothing."""
         wrong = [check.what for check in self.checks if not check.passed and set(check.failed_on) & set(nodes)]
         if silent := [node for node in self.silent if node in nodes]:
             wrong.append(f"it is not known if the service can run on {listed(silent)}")
@@ -47,7 +47,7 @@ class Findings(LocalValue):
 
 
 def findings_of(answers: Iterable[CanRunAnswer]) -> Findings:
-    """Return the findings about all resources of a service."""
+    """Combine the preflight responses for all resources of a service."""
     heard = tuple(answers)
     silent = dict.fromkeys(node for answer in heard for node in answer.silent)
     checks = tuple(check for answer in heard for check in answer.checks if check.passed_on or check.failed_on)

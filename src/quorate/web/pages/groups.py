@@ -34,7 +34,7 @@ _PLACEMENT: Final = {
     "demand": "Requires",
     "required_proof": "Proof before a failover",
 }
-"""The other settings that decide where a group runs, with their words."""
+"""The other settings that affect placement, with their labels."""
 
 
 class GroupRow(LocalValue):
@@ -45,48 +45,48 @@ class GroupRow(LocalValue):
     owner: str
     at_risk: bool
     next_node: str
-    """The node that would take the group after the loss of its owner, according to the forecast."""
+    """The node that the forecast predicts would take over if the owner were lost."""
     could: frozenset[str]
     """The nodes on which the group could run now."""
     since: str
     priority: PropertyValue
     addresses: tuple[str, ...]
     place: str
-    """Where a group with copies works, in words. Empty for other groups."""
+    """A description of where a cloned group runs. Empty for other groups."""
     copies: dict[str, str] | None
-    """The state of the copy on each node; None if the group runs only once."""
+    """The state of the instance on each node, or None if the group is not cloned."""
 
 
 class GroupRows(LocalValue):
-    """One page of the groups that the filter lets through, and how many groups there are of each kind."""
+    """One page of the groups that match the filter, with counts per category."""
 
     rows: tuple[GroupRow, ...]
     found: int
-    """The number of groups that the filter lets through, on all pages."""
+    """The number of groups that match the filter, across all pages."""
     last: str
-    """The name of the last group on this page, or "" if no further group follows."""
+    """The name of the last group on this page, or "" if this is the last page."""
     shown: str
     text: str
     total: int
     unserved: int
     at_risk: int
     moved: int
-    """How many groups have moved to another node within the last 24 hours."""
+    """How many groups moved to another node in the last 24 hours."""
     summary: str
-    """How many groups have which state."""
+    """The number of groups in each state."""
     nodes: tuple[NodeView, ...]
-    """The columns of the table, or none if the cluster has too many nodes for them."""
+    """The table's node columns. Empty if the cluster has too many nodes."""
 
 
 def has_columns(summary: ClusterSummary) -> bool:
-    """Return True if the list of groups can have a column for each node."""
+    """Return True if the cluster is small enough for one column per node in the group list."""
     return len(summary.status.nodes) <= MOST_COLUMNS and len(summary.status.groups) <= MOST_ROWS
 
 
 def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, shown: str, after: str) -> GroupRows:
     """Return the groups whose name, owner, state, address or resource type contains `text`.
 
-    `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page begins after the group `after`.
+    `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page starts after the group `after`.
     """
     risky = endangered(summary)
     next_nodes = next_owners(summary.forecast)
@@ -100,7 +100,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
         and (shown != "moved" or _has_moved(summary, group))
         and any(wanted in word.casefold() for word in _words(group))
     ]
-    # If all groups of this page were deleted meanwhile, the page shows the last groups that are left.
+    # If all groups on this page have been deleted, show the last remaining ones.
     following = [group for group in found if group.name > after] or found[-MOST_ROWS:]
     page = following[:MOST_ROWS]
     could = {one.group: frozenset(one.could) for one in places.groups} if places is not None else {}
@@ -136,7 +136,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
 
 
 def _addresses(group: GroupView) -> tuple[str, ...]:
-    """Return the addresses at which clients reach a group."""
+    """Return a group's virtual IPs."""
     return tuple(str(one.properties.get("address", "")) for one in group.resources if one.type == "ip_address")
 
 
@@ -168,7 +168,7 @@ class ResourceRow(LocalValue):
 
 
 class PlaceRow(LocalValue):
-    """One node, and if it can run the group."""
+    """One node, and whether it can run the group."""
 
     node: str
     can: str
@@ -177,30 +177,30 @@ class PlaceRow(LocalValue):
 
 
 class GroupPage(LocalValue):
-    """Everything on the page of a group."""
+    """The content of a group's page."""
 
     name: str
     sign: Sign
     taken_offline: str
-    """Who took the group offline and when, or an empty text if it is not offline by request."""
+    """Who took the group offline and when, or "" if it is not offline by request."""
     owner: str
     since: str
     is_wanted: bool
-    """True if somebody wants the group to be online."""
+    """True if the desired state is online."""
     is_running: bool
     trouble: Trouble | None
     headline: str
-    """Empty if the box has the headline, or if it may not be true any more."""
+    """Empty if the problem panel shows the headline, or if it may be stale."""
     why: tuple[str, ...]
     resources: tuple[ResourceRow, ...]
     lanes: tuple[int, ...]
     lines: tuple[tuple[int, int], ...]
     replication: ReplicationView | None
     replica_notes: tuple[tuple[str, str], ...]
-    """The lag and the notes of each replica, in words."""
+    """The lag and the notes of each replica, as text."""
     places: tuple[PlaceRow, ...]
     place: str
-    """Where a group with copies works, in words. Empty for other groups."""
+    """A description of where a cloned group runs. Empty for other groups."""
     copies: tuple[tuple[CopyView, Sign], ...]
     settings: tuple[tuple[str, str], ...]
     history: tuple[ChangeLine, ...]
@@ -215,7 +215,7 @@ def group_page(
     incidents: IncidentList,
     log: ShownLog | None,
 ) -> GroupPage:
-    """Return the content of the page of one group."""
+    """Return the content of a group's page."""
     group = as_shown(group, summary.clock)
     states = {node.name: node.state for node in summary.status.nodes}
     trouble = group_trouble(summary, group, found, log)
@@ -276,20 +276,20 @@ def _resource_row(summary: ClusterSummary, resource: ResourceView) -> ResourceRo
 
 
 def _first_value(resource: ResourceView) -> str:
-    """Return the first property that is set. It says most about a resource, such as its address or its command."""
+    """Return the first property that is set. It best identifies a resource, like its address or command."""
     return next((shown_value(value) for value in resource.properties.values() if value not in (None, "", [])), "")
 
 
 def _in_start_order(
     found: tuple[DependencyView, ...],
 ) -> tuple[tuple[str, ...], tuple[int, ...], tuple[tuple[int, int], ...]]:
-    """Return the resources from the last one that starts to the first one, a lane for each, and the lines."""
+    """Return the resources in reverse start order, a diagram lane for each, and the dependency lines."""
     needs = {one.resource: set(one.depends_on) for one in found}
     depth = dict[str, int]()
 
     def depth_of(name: str) -> int:
         if name not in depth:
-            depth[name] = 0  # also ends a circle, which the cluster refuses anyway
+            depth[name] = 0  # also breaks a cycle, which the cluster rejects anyway
             depth[name] = 1 + max((depth_of(one) for one in needs.get(name, ())), default=0)
         return depth[name]
 
@@ -304,7 +304,7 @@ def _in_start_order(
 
 
 def _settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], ...]:
-    """Return the settings that decide where the group runs."""
+    """Return the settings that affect the group's placement."""
     shown = [("Preferred owners", ", ".join(group.preferred_owners) or "none"), ("Failback", group.failback)]
     if group.depends_on:
         shown.insert(0, ("Depends on", group.depends_on))

@@ -1,4 +1,4 @@
-"""The report about one incident: what failed, what is still open, and how long each group was away."""
+"""The report on one incident: what failed, what is unresolved, and each group's downtime."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from quorate.schema.incidents import IncidentView
 
 
 class Course(LocalValue):
-    """The interruption of one group."""
+    """One group's outage, split into phases."""
 
     group: str
     owner: str
@@ -26,7 +26,7 @@ class Course(LocalValue):
 
 
 class IncidentPage(LocalValue):
-    """Everything on the page of an incident."""
+    """The content of an incident's page."""
 
     what: str
     more: str
@@ -34,7 +34,7 @@ class IncidentPage(LocalValue):
     still_down: str
     """The node that failed, if it is still down."""
     before: tuple[tuple[str, ChangeLine], ...]
-    """What happened before the incident: the last change, and the last other incident."""
+    """What preceded the incident: the last change and the previous incident."""
     courses: tuple[Course, ...]
     whole_ms: float
     scale: tuple[str, ...]
@@ -44,7 +44,7 @@ class IncidentPage(LocalValue):
 
 
 def incident_page(summary: ClusterSummary, found: IncidentView, changes: PastChanges) -> IncidentPage:
-    """Return the content of the report."""
+    """Return the content of the incident report."""
     courses = []
     for one in sorted(found.groups, key=lambda one: _total_ms(one.durations)):
         phases, whole = _phases(one.durations), _total_ms(one.durations)

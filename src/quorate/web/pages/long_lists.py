@@ -1,7 +1,7 @@
-"""Long lists are shown on several pages, with links between them.
+"""Pagination of long lists.
 
-The address of a page names the last object of every page before it. So each page begins at the same object, also if
-objects are created or deleted on other pages.
+A page's URL names the last object of every earlier page. So each page starts at the same object, even if objects are
+created or deleted on other pages.
 """
 
 from __future__ import annotations
@@ -13,22 +13,22 @@ from urllib.parse import urlencode
 from quorate.model.base import LocalValue
 
 MOST_ROWS: Final = 200
-"""The largest number of rows on a page."""
+"""Maximum number of rows on a page."""
 AFTER: Final = "after"
-"""The parameter in the address of a page that names the last object of a page before it."""
+"""The query parameter that names the last object of an earlier page."""
 
 
 class PageLinks(LocalValue):
-    """The addresses of the previous and the next page; empty if there is none."""
+    """The URLs of the previous and the next page. Empty if there is none."""
 
     previous: str
     next: str
 
 
 def page_links(path: str, query: Sequence[tuple[str, str]], last: str) -> PageLinks:
-    """Return the links on a page with this path and query.
+    """Return the pagination links for a page with this path and query.
 
-    `last` is the last object on the page, or "" if no further object follows.
+    `last` is the last object on the page, or "" if this is the last page.
     """
     kept = [(name, value) for name, value in query if name != AFTER]
     before = [(name, value) for name, value in query if name == AFTER]

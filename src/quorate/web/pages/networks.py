@@ -1,4 +1,4 @@
-"""The networks, and how well each node hears the others over each of them."""
+"""The networks page: the networks, and the heartbeat quality between nodes on each."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class NetworkRow(LocalValue):
 
 
 class Cell(LocalValue):
-    """How well one node hears another one."""
+    """The heartbeat quality from one node to another."""
 
     kind: str
     """`self`, `gone`, `lossy` or `good`."""
@@ -38,7 +38,7 @@ class Cell(LocalValue):
 
 
 class Matrix(LocalValue):
-    """The paths of one network. Each row receives, each column sends. A node that is down has no cells."""
+    """The paths of one network. Rows are receivers and columns are senders. A down node's row has no cells."""
 
     network: str
     nodes: tuple[str, ...]
@@ -48,7 +48,7 @@ class Matrix(LocalValue):
 
 
 class OnePath(LocalValue):
-    """One direction of a path in words."""
+    """The details of one direction of a path."""
 
     network: str
     sender: str
@@ -57,7 +57,7 @@ class OnePath(LocalValue):
 
 
 class NetworksPage(LocalValue):
-    """Everything on the page of the networks."""
+    """The content of the networks page."""
 
     summary: str
     is_clean: bool
@@ -67,9 +67,9 @@ class NetworksPage(LocalValue):
 
 
 def networks_page(summary: ClusterSummary, found: PathMatrix, asked: Mapping[str, str]) -> NetworksPage:
-    """Return the content of the page.
+    """Return the content of the networks page.
 
-    `asked` can name one path with `from`, `to` and `over`. Without it, the page shows the path with the most losses.
+    `asked` can select one path with `from`, `to` and `over`. The default is the path with the highest packet loss.
     """
     down = {node.name for node in summary.status.nodes if node.state == "down"}
     made = _matrices(found, down)
@@ -156,7 +156,7 @@ def _cell(path: PathView | None, *, own: bool) -> Cell:
 
 
 def _in_words(path: PathView, found: PathMatrix) -> OnePath:
-    """Return one direction of a path in words, and what its losses mean for the two nodes."""
+    """Describe one direction of a path, and what its packet loss means for the two nodes."""
     pair = {path.hearer, path.sender}
     others = [one for one in found.paths if {one.hearer, one.sender} == pair and one.network != path.network]
     bad = {one.network for one in others if not one.heard or one.missing}

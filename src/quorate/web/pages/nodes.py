@@ -17,7 +17,7 @@ from quorate.schema.previews import LossView
 from quorate.web.pages.trouble import Trouble, node_trouble
 
 MOST_NAMES: Final = 5
-"""Longer lists of groups with the same reason are only counted."""
+"""Longer lists of groups with the same reason are shown only as a count."""
 
 
 class NodeRow(LocalValue):
@@ -31,11 +31,11 @@ class NodeRow(LocalValue):
     version: str
     note: str
     act: str
-    """The act that the list offers; empty if the node is not there."""
+    """The action that the list offers. Empty if the node is down."""
 
 
 def node_rows(summary: ClusterSummary) -> tuple[NodeRow, ...]:
-    """Return all nodes."""
+    """Return one row per node."""
     return tuple(
         NodeRow(
             node.name,
@@ -52,7 +52,7 @@ def node_rows(summary: ClusterSummary) -> tuple[NodeRow, ...]:
 
 
 def _since(summary: ClusterSummary, node: NodeView) -> str:
-    """Return when the node got into the state that its sign shows; empty if that is not known."""
+    """Return when the node entered the state that its badge shows, or "" if unknown."""
     return summary.clock.when(node.since) if node.since and not node.suspected else ""
 
 
@@ -63,7 +63,7 @@ def _note(node: NodeView) -> str:
 
 
 class HostedGroup(LocalValue):
-    """A group on the node, and where it would go."""
+    """A group on the node, and its failover target."""
 
     name: str
     sign: Sign
@@ -74,7 +74,7 @@ class HostedGroup(LocalValue):
 
 
 class NodePage(LocalValue):
-    """Everything on the page of a node."""
+    """The content of a node's page."""
 
     node: NodeView
     sign: Sign
@@ -84,9 +84,9 @@ class NodePage(LocalValue):
     elsewhere: tuple[tuple[str, str], ...]
     interfaces: tuple[InterfaceView, ...]
     fence_devices: tuple[str, ...]
-    """The devices that can switch the node off."""
+    """The devices that can fence the node."""
     free: str
-    """The capacity that is left for further groups."""
+    """The capacity that is left for more groups."""
     loss: LossView | None
     voters_left: int
     history: tuple[ChangeLine, ...]
@@ -100,7 +100,7 @@ def node_page(
     devices: FenceDeviceList,
     changes: PastChanges,
 ) -> NodePage:
-    """Return the content of the page of one node."""
+    """Return the content of a node's page."""
     loss = next((one for one in node_losses(summary.forecast) if one.lost == node.name), None)
     goes = {step.group: step.target for step in loss.moves if step.what == "move"} if loss is not None else {}
     known = {group.name: group for group in summary.status.groups}

@@ -1,4 +1,4 @@
-"""The overview: is everything served, what is at risk, what changed last; and where everything runs."""
+"""The overview page: whether everything is served, what is at risk, what changed last, and what runs where."""
 
 from __future__ import annotations
 
@@ -31,22 +31,22 @@ from quorate.web.pages.trouble import is_about_resources
 
 MOST_NODES: Final = 16
 MOST_GROUPS: Final = 200
-"""A larger cluster has a map that names only the groups that are not as they should be."""
+"""In a larger cluster, the map shows only the groups that are not served or are at risk."""
 
 SHOWN_ELSEWHERE: Final = frozenset((
     "group_failed", "group_not_online", "group_partly_offline",
     "no_failover_target", "store_no_further_loss", "node_not_up",
     "node_quarantined",
 ))  # fmt: skip
-"""Problems of the status that the three answers and the map show."""
+"""The status problems that the three summary cards and the map already show."""
 MOST_OFFLINE: Final = 3
-"""The overview names at most so many groups that are offline by request."""
+"""Maximum number of groups offline by request that the overview lists by name."""
 MOST_BOXES: Final = 2
-"""The overview explains at most so many groups that are not served."""
+"""Maximum number of unserved groups that get a problem panel."""
 
 
 class Question(LocalValue):
-    """A question at the top of the page, with a short answer and one or two sentences."""
+    """A summary card at the top of the page: a question, a short answer and one or two sentences."""
 
     question: str
     answer: Answer
@@ -54,11 +54,11 @@ class Question(LocalValue):
     link: str = ""
     link_words: str = ""
     then: str = ""
-    """The answer in the past tense, for a page whose node does not answer any more."""
+    """The answer in the past tense, shown if the page's node stops responding."""
 
 
 class PlacedGroup(LocalValue):
-    """A group on the map of the cluster."""
+    """A group on the cluster map."""
 
     name: str
     sign: str
@@ -68,7 +68,7 @@ class PlacedGroup(LocalValue):
 
 
 class NodeColumn(LocalValue):
-    """A node on the map, with its groups. A node that is down shows where its groups went."""
+    """A node on the map, with its groups. A down node shows where its groups went."""
 
     name: str
     sign: str
@@ -80,7 +80,7 @@ class NodeColumn(LocalValue):
 
 
 class LossRow(LocalValue):
-    """What the loss of one node would do."""
+    """The predicted effect of losing one node."""
 
     node: str
     is_down: bool
@@ -90,11 +90,11 @@ class LossRow(LocalValue):
 
 
 class Overview(LocalValue):
-    """Everything on the page."""
+    """The content of the overview page."""
 
     questions: tuple[Question, ...]
     is_large: bool
-    """True if the map names only the groups that are not as they should be."""
+    """True if the map shows only the groups that are not served or are at risk."""
     columns: tuple[NodeColumn, ...]
     losses: tuple[LossRow, ...]
     problems: tuple[Problem, ...]
@@ -103,20 +103,20 @@ class Overview(LocalValue):
 
 
 def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
-    """Return the groups that somebody wants to be offline, if they are so few that the page names them."""
+    """Return the groups whose desired state is offline, if there are few enough to list by name."""
     names = tuple(group.name for group in status.groups if group.desired_state == "offline")
     return names if len(names) <= MOST_OFFLINE else ()
 
 
 def in_trouble(summary: ClusterSummary) -> list[GroupView]:
-    """Return the groups that the overview explains."""
+    """Return the groups that get a problem panel on the overview."""
     return [group for group in unserved(summary.status) if not is_under_way(group)][:MOST_BOXES]
 
 
 def overview(
     summary: ClusterSummary, last: IncidentView | None, changes: PastChanges, offline: Mapping[str, PastChanges]
 ) -> Overview:
-    """Return the content of the overview. `offline` has the past changes of each group of `offline_by_request`."""
+    """Return the content of the overview. `offline` holds the history of each group in `offline_by_request`."""
     status, placed = summary.status, dict[str, list[GroupView]]()
     is_large = len(status.nodes) > MOST_NODES or len(status.groups) > MOST_GROUPS
     for group in status.groups:

@@ -1,4 +1,4 @@
-"""Who votes, and what may be lost."""
+"""The quorum page: the voters, and how many of them may fail."""
 
 from __future__ import annotations
 
@@ -9,36 +9,36 @@ from quorate.web.pages.quorum_choices import quorum_choices
 
 
 class ChoiceRow(LocalValue):
-    """A quorum that the cluster can have."""
+    """A quorum model that the cluster can use."""
 
     title: str
     survives: str
     link: str
-    """Empty for the present choice."""
+    """Empty for the current model."""
 
 
 class QuorumPage(LocalValue):
-    """Everything on the page about quorum."""
+    """The content of the quorum page."""
 
     headline: str
     voters: tuple[VoterView, ...]
-    """Those that vote, the ones that are up first."""
+    """The members that have a vote, those that are up first."""
     others: tuple[VoterView, ...]
     needed: int
     up: int
     sentences: tuple[str, ...]
     without: tuple[str, ...]
-    """The voters of the question that was asked."""
+    """The voters that the what-if query excludes."""
     answer: str
     left: int
-    """The number of voters that are left without those of the question."""
+    """The number of votes left without the excluded voters."""
     choices: tuple[ChoiceRow, ...]
     takes_votes: bool
-    """True if a node that is down can lose its vote."""
+    """True if a down node can lose its vote."""
 
 
 def quorum_page(found: QuorumView, asked: LossAnswer | None) -> QuorumPage:
-    """Return the content of the page. `asked` answers if there is a majority without certain voters."""
+    """Return the content of the quorum page. `asked` tells whether a majority remains without some voters."""
     voting = sorted((one for one in found.voters if one.votes), key=lambda one: (not one.up, one.name))
     losses = found.further_losses
     if losses < 0:

@@ -13,22 +13,22 @@ from quorate.web.pages.dialog import Dialog, Field
 
 
 class QuorumChoice(LocalValue):
-    """One quorum model with the place of its additional vote."""
+    """One quorum model, with the location of its extra vote."""
 
     key: str
     title: str
     needs: str
     model: QuorumModel
     option: str = ""
-    """The setting that names the place."""
+    """The setting that names the location."""
     kind: StorageKind = ""
     question: str = ""
     example: str = ""
     only_two: bool = False
-    """True if only a cluster of two nodes can use it."""
+    """True if only a two-node cluster can use it."""
 
     def survives(self, nodes: int) -> str:
-        """Return how many failures at the same time the cluster survives."""
+        """Describe how many simultaneous failures the cluster survives."""
         if self.only_two:
             return "the failure of one node"
         losses = (nodes + bool(self.option) - 1) // 2
@@ -105,12 +105,12 @@ QUORUM_CHOICES: Final = (
 
 
 def quorum_choices(nodes: int) -> tuple[QuorumChoice, ...]:
-    """Return the choices that a cluster with this number of nodes can choose."""
+    """Return the choices available to a cluster with this many nodes."""
     return tuple(choice for choice in QUORUM_CHOICES if nodes == 2 or not choice.only_two)
 
 
 def quorum_dialog(here: str, choice: QuorumChoice, form: Mapping[str, str]) -> Dialog:
-    """Return the dialog that sets the chosen quorum."""
+    """Return the dialog that sets the chosen quorum model."""
     place = form.get(choice.option, "") if choice.option else ""
     option = (f"--{choice.option}", place) if choice.option else ()
     return Dialog(

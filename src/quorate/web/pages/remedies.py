@@ -1,6 +1,6 @@
-"""What would help, each with buttons for the pages or dialogs where people can do it.
+"""Suggested fixes, with buttons to the pages or dialogs that apply them.
 
-Explanations and problems name commands. The console shows a button in the place of each command that it can do itself.
+Explanations and problems mention CLI commands. The console replaces each command that it can run itself with a button.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from quorate.web.pages.dialog import SETTING
 MOST_REMEDIES: Final = 3
 _COMMAND: Final = re.compile(r"(?P<lead>run: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
 _CONDITION: Final = re.compile(r"(^|[.;] )(if|when|to) [^,.;]*$", re.IGNORECASE)
-"""Matches the beginning of a sentence that is not complete without its command."""
+"""Matches the start of a sentence that is incomplete without its command."""
 _KINDS: Final[Mapping[str, Kind]] = {"group": "groups", "node": "nodes", "resource": "resources"}
 
 
 class Button(LocalValue):
-    """A link that looks like a button. As everywhere, its words end with "…" if it opens a dialog."""
+    """A link styled as a button. As everywhere, its label ends with "…" if it opens a dialog."""
 
     words: str
     link: str
@@ -40,41 +40,41 @@ class Button(LocalValue):
 
 
 class Remedy(LocalValue):
-    """One thing that would help."""
+    """One suggested fix."""
 
     words: str
     buttons: tuple[Button, ...] = ()
 
 
 def page_of(kind: Kind, name: str) -> str:
-    """Return the path of the page of an object."""
+    """Return the path of an object's page."""
     return f"/{kind}/{quote(name, safe='')}"
 
 
 def see(kind: Kind, name: str) -> Button:
-    """Return the button that leads to the page of an object."""
+    """Return a button that links to an object's page."""
     return Button(f"See {name}", page_of(kind, name))
 
 
 def act(kind: Kind, name: str, verb: str, **query: str) -> Button:
-    """Return the button that opens the dialog of an act."""
+    """Return a button that opens an action's dialog."""
     link = f"{page_of(kind, name)}/{verb}{'?' if query else ''}{urlencode(query)}"
     return Button(f"{ACTIONS[kind, verb].title.replace('{}', name)}…", link)
 
 
 def change(resource: str) -> Button:
-    """Return the button that opens the dialog with the settings of a resource."""
+    """Return a button that opens a resource's settings dialog."""
     return Button(f"Change {resource.rpartition('/')[2]}…", f"{page_of('resources', resource)}/change")
 
 
 def remedy_of(text: str) -> Remedy:
-    """Return a remedy with buttons in the place of its commands. Commands that the console cannot do stay as text."""
+    """Return a remedy whose commands are replaced by buttons. Commands the console cannot run stay as text."""
     buttons = list[Button]()
 
     def without_command(found: re.Match[str]) -> str:
         try:
             button = _button(shlex.split(found["words"]))
-        except ValueError:  # a quoted value goes on after a comma
+        except ValueError:  # a quoted value continues after a comma
             button = None
         if button is None:
             return found[0]
@@ -89,7 +89,7 @@ def remedy_of(text: str) -> Remedy:
 
 
 def _button(words: Sequence[str]) -> Button | None:
-    """Return the button that does the same as a command, or None if there is none."""
+    """Return the button that is equivalent to a command, or None if there is none."""
     match words:
         case ["explain", noun, name] | [noun, "show", name] if noun in _KINDS:
             return see(_KINDS[noun], name)
@@ -119,7 +119,7 @@ _FIXED: Final[Mapping[tuple[str, ...], Button]] = {
     ("quorum", "show"): Button("See who votes", "/quorum"),
     ("quorum", "set"): Button("Set the quorum", "/make/quorum"),
 }
-"""The commands that are about no group, node or resource, by their first words."""
+"""Buttons for the commands that concern no group, node or resource, by argv prefix."""
 
 
 def _act(kind: Kind, name: str, verb: str, options: Sequence[str]) -> Button | None:
@@ -129,7 +129,7 @@ def _act(kind: Kind, name: str, verb: str, options: Sequence[str]) -> Button | N
 
 
 def _setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Button:
-    """Return the button for a setting. The dialog proposes the value, unless that is a placeholder such as NUMBER."""
+    """Return the button for a setting. The dialog prefills the value, unless it is a placeholder like NUMBER."""
     if noun == "resource" and setting.startswith(("health_check", "possible_owner", "depends_on", "set")):
         return change(name)
     query = f"?{urlencode({SETTING + setting: values[0]})}" if values and not values[0].isupper() else ""
@@ -137,9 +137,9 @@ def _setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Butto
 
 
 def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tuple[Remedy, ...]:
-    """Return the simplest remedies that let a further node take the group.
+    """Return the simplest remedies that let one more node take the group.
 
-    `since` contains the time from which each node has its present state.
+    `since` holds the time at which each node entered its current state.
     """
     remedies = list[Remedy]()
     limited = list[str]()

@@ -1,6 +1,6 @@
 """The dialogs that add a resource to a group, and that change a resource.
 
-Both show the settings of the resource type. Secrets are set on the command line, so that no browser keeps them.
+Both show the resource type's settings. Secrets are set on the command line, so that no browser stores them.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ NEEDED, PLACE, FURTHER = "Main settings", "Dependencies and nodes", "Further set
 
 
 def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: TypeView | None, form: Form) -> Dialog:
-    """Return the dialog that adds a resource to a group. `chosen` is the resource type, if it is known already."""
+    """Return the dialog that adds a resource to a group. `chosen` is the resource type, if already known."""
     name, needs, type_name = form.get("name", ""), form.get("depends_on", ""), form.get("type", "")
     given: dict[str, PropertyValue] = {
         key: value for key, value in _given(chosen, form, {}).items() if value is not None
@@ -62,9 +62,9 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
 def change_resource_dialog(
     here: str, resource: ResourceView, chosen: TypeView | None, common: Sequence[PropertyView], form: Form
 ) -> Dialog:
-    """Return the dialog that changes a resource. `chosen` is its type, if the node that answers has this type.
+    """Return the dialog that changes a resource. `chosen` is its type, if this node has that type.
 
-    Of the settings that every resource has (`common`), the dialog shows those of the health check.
+    Of the settings that every resource has (`common`), the dialog shows only those of the health check.
     """
     checks = [one for one in common if one.name.startswith("health_check")]
     texts = typed_settings("resource", checks, form)
@@ -126,10 +126,10 @@ def _node_text(present: Mapping[str, PropertyValue]) -> str:
 def _changed_node_values(
     chosen: TypeView | None, text: str, present: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
-    """Return the node values in which a text differs from the present ones. None removes a value."""
+    """Return the per-node values in `text` that differ from the current ones. None removes a value."""
     try:
         words = shlex.split(text)
-    except ValueError:  # somebody is still typing a quoted value
+    except ValueError:  # the user is still typing a quoted value
         words = text.split()
     typed = {key: value for key, _, value in (word.partition("=") for word in words)}
     former = {key: shown_value(value) for key, value in present.items() if AT in key}
@@ -146,7 +146,7 @@ def _owners(resource: ResourceView, form: Form) -> str:
 
 
 def _known(chosen: TypeView | None) -> list[TypePropertyView]:
-    """Return the settings that the dialog shows, the required ones first."""
+    """Return the settings that the dialog shows, required ones first."""
     found = [one for one in chosen.properties if not one.secret] if chosen is not None else []
     return sorted(found, key=lambda one: not one.required)
 

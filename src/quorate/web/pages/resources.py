@@ -15,7 +15,7 @@ from quorate.web.pages.trouble import ShownLog, Trouble, resource_trouble
 
 
 class ResourcePage(LocalValue):
-    """Everything on the page of a resource."""
+    """The content of a resource's page."""
 
     resource: ResourceView
     type: str
@@ -35,7 +35,7 @@ def resource_page(
     changes: PastChanges,
     log: ShownLog | None,
 ) -> ResourcePage:
-    """Return the content of the page of one resource."""
+    """Return the content of a resource's page."""
     sign = sign_of_resource(resource.state, resource.desired_state)
     return ResourcePage(
         resource=resource,

@@ -1,4 +1,4 @@
-"""The settings of an object in words and with units, and what changes have made of them."""
+"""Formats and parses an object's settings for the console, and shows how changes altered them."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _SECTIONS: Final = {
     "Drills": "drill_",
     "History and logs": "history_|token_|log_",
 }
-"""The headings of the settings, each with a pattern for the beginning of their names. The others are `GENERAL`."""
+"""The section headings, each with a pattern for the prefixes of its settings. The rest go under `GENERAL`."""
 _LABELS: Final = {
     "add_evict_delay_s": "pause after an eviction",
     "anti_affinity_class_names": "runs apart from",
@@ -54,7 +54,7 @@ _LABELS: Final = {
     "separate_monitor": "own resource host",
     "spread_class_names": "is spread with",
 }
-"""The words for settings whose names say too little."""
+"""Labels for settings whose names are not descriptive enough."""
 
 
 class SettingRow(LocalValue):
@@ -64,24 +64,25 @@ class SettingRow(LocalValue):
     label: str
     value: str
     default: str
-    """Empty if the setting has its default."""
+    """Empty if the setting has its default value."""
     words: str
     is_fixed: bool
 
 
 class ValueChanges(LocalValue):
-    """What a change has made of one object."""
+    """How a change altered one object."""
 
     title: str
     action: str
     rows: tuple[tuple[str, str, str], ...]
-    """The words of each setting, with its value before and after the change."""
+    """Each setting's label, with its value before and after the change."""
 
 
 def read_value(kind: str, text: str) -> PropertyValue:
-    """Return what somebody has typed as a value. An empty text requests the default.
+    """Parse user input as a property value. Empty input means the default.
 
-    Any other text is returned as it is, so that the cluster reads an amount such as `5 s`, or says what is wrong.
+    Text that cannot be parsed is returned unchanged, so that the cluster parses an amount such as `5 s` or reports the
+    error.
     """
     if not text.strip():
         return None
@@ -98,50 +99,50 @@ def read_value(kind: str, text: str) -> PropertyValue:
 
 
 def shown_value(value: PropertyValue, unit: str = "") -> str:
-    """Return a value as people type it."""
+    """Format a value as users type it."""
     if unit and isinstance(value, int | float):
         return amount_text(value, unit)
     return "" if value in (None, "", []) else value_text(value)
 
 
 def definition_of(kind: str, name: str) -> PropertyDefinition | None:
-    """Return a setting that all objects of a kind have, or None if they have none with this name."""
+    """Return the definition of a common setting of this kind of object, or None if there is no such setting."""
     return find_common(CLASSES[kind].settable, name) if kind in CLASSES else None
 
 
 def in_words(kind: str, name: str, value: PropertyValue) -> str:
-    """Return the value of a setting as people type it, such as `1 h` or `never`."""
+    """Format a setting's value as users type it, such as `1 h` or `never`."""
     definition = definition_of(kind, name)
     return shown_value(value if definition is None else with_unit(definition, value))
 
 
 def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
-    """Return the command that sets properties."""
+    """Return the CLI command that sets these properties."""
     about = (name,) if name else ()
     pairs = [f"{key}={text}" for key, text in texts.items()] or ["NAME=VALUE"]
     return shlex.join(("quorate", kind, "set", *about, *pairs))
 
 
 def label(name: str) -> str:
-    """Return the name of a setting in words. The value has the unit, so it is left out here."""
+    """Return a setting's display label. The unit suffix is dropped, because the value shows the unit."""
     if AT in name:
         return f"{label(property_of(name))} on {node_of(name)}"
     return capitalized(_LABELS.get(name) or readable(re.sub(r"_(ms|s|min|h|days|kib|mib|bytes)$", "", name)))
 
 
 def section_of(name: str) -> str:
-    """Return the heading under which a setting stands."""
+    """Return the heading of a setting's section."""
     return next((title for title, pattern in _SECTIONS.items() if re.match(pattern, name)), GENERAL)
 
 
 def by_section(settings: Iterable[PropertyView]) -> list[PropertyView]:
-    """Return settings in the order of their headings."""
+    """Return the settings sorted by section."""
     order = (GENERAL, *_SECTIONS)
     return sorted(settings, key=lambda one: order.index(section_of(one.name)))
 
 
 def setting_row(kind: str, one: PropertyView) -> SettingRow:
-    """Return one setting of an object of this kind."""
+    """Return the table row for one setting of an object of this kind."""
     value, default = (in_words(kind, one.name, value) or "none" for value in (one.effective, one.default))
     return SettingRow(
         one.name, label(one.name), value, default if one.source == "set" else "", one.words, one.read_only
@@ -149,7 +150,7 @@ def setting_row(kind: str, one: PropertyView) -> SettingRow:
 
 
 def setting_sections(kind: str, settings: Iterable[PropertyView]) -> dict[str, list[SettingRow]]:
-    """Return the settings that people can change under their headings, the changed ones first."""
+    """Return the writable settings by section, those with non-default values first."""
     sections: dict[str, list[SettingRow]] = {"Changed from the default": []}
     for one in by_section(one for one in settings if not one.read_only):
         title = "Changed from the default" if one.source == "set" else section_of(one.name)
@@ -158,7 +159,7 @@ def setting_sections(kind: str, settings: Iterable[PropertyView]) -> dict[str, l
 
 
 def value_changes(objects: Iterable[ObjectChange]) -> tuple[ValueChanges, ...]:
-    """Return the former and new values of a past change in words."""
+    """Format the previous and new values of a past change."""
 
     def text(one: ObjectChange, name: str, value: PropertyValue) -> str:
         return in_words(one.kind, name, value) or "none"

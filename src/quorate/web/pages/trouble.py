@@ -1,4 +1,4 @@
-"""The box at the top of a page whose object has a problem: what is wrong and why, the log, and what would help."""
+"""The problem panel at the top of an object's page: what is wrong and why, the log, and suggested fixes."""
 
 from __future__ import annotations
 
@@ -24,23 +24,23 @@ SHOWN_WARNINGS: Final = frozenset(
         *("adoption_pending", "unmanaged_server_runs", "unmanaged_server_stopped"),
     }
 )
-"""The warnings about a resource that the page of its group shows, although the group has its desired state."""
+"""The resource warnings that a group's page shows even if the group is in its desired state."""
 
 
 class ShownLog(LocalValue):
-    """The newest lines of a resource."""
+    """A resource's newest log lines."""
 
     resource: str
     link: str
-    """The page with more lines."""
+    """The path of the full log page."""
     lines: tuple[tuple[str, str, str], ...]
-    """The time, the node and the text of each line."""
+    """The time, node and text of each line."""
     note: str
-    """Why lines are missing; empty if none are."""
+    """Why lines are missing. Empty if none are."""
 
 
 class Trouble(LocalValue):
-    """Everything in the box. It is red if the sign is `fail`."""
+    """The content of a problem panel. It is red if `sign` is `fail`."""
 
     sign: str
     headline: str
@@ -50,7 +50,7 @@ class Trouble(LocalValue):
 
 
 def shown_log(clock: Clock, resource: ResourceView, found: ResourceLog | None) -> ShownLog:
-    """Return a log for people. `found` is None if it has not arrived in time."""
+    """Format a log for display. `found` is None if the request timed out."""
     link = f"{page_of('resources', resource.full_name)}/log"
     if found is None:
         return ShownLog(resource.name, link, (), "The nodes have not sent the log in time.")
@@ -61,21 +61,21 @@ def shown_log(clock: Clock, resource: ResourceView, found: ResourceLog | None) -
 
 
 def culprit(resources: Iterable[ResourceView]) -> ResourceView | None:
-    """Return the resource whose log says most about a problem: one that has failed by itself, and is not back yet."""
+    """Return the resource whose log best explains a problem: one that failed itself and has not recovered."""
     failed = (one for one in resources if one.last_failure and one.state != "online")
     stuck = (one for one in resources if one.state == "unable_to_stop")
     return next(stuck, None) or next((one for one in failed if one.desired_state == "online"), None)
 
 
 def is_about_resources(problem: Problem, group: GroupView) -> bool:
-    """Return True if a problem of the status is about a resource of this group."""
+    """Return True if a status problem concerns a resource of this group."""
     return any(problem.where in {f"resource.{one.name}", f"resource.{one.full_name}"} for one in group.resources)
 
 
 def group_trouble(
     summary: ClusterSummary, group: GroupView, found: GroupExplanation, log: ShownLog | None
 ) -> Trouble | None:
-    """Return the box of a group that does not run as it should, or that the next loss of a node would stop."""
+    """Return the panel for a group that does not run as it should, or that one more node failure would stop."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
     remedies, failed = tuple(map(remedy_of, found.what_would_help)), culprit(group.resources)
     if failed is not None or not (is_served(group) or is_under_way(group)):
@@ -110,7 +110,7 @@ def group_trouble(
 
 
 def _last_resort(summary: ClusterSummary, group: GroupView) -> Remedy:
-    """Return what people can try if the explanation knows nothing that the console can do."""
+    """Return a fallback remedy for when the explanation offers nothing that the console can do."""
     is_up = any(node.name == group.owner and node.state == "up" for node in summary.status.nodes)
     if group.owner and (not is_up or group.state == "suspended"):
         return Remedy(f"Find out what is wrong with {group.owner}.", (see("nodes", group.owner),))
@@ -118,7 +118,7 @@ def _last_resort(summary: ClusterSummary, group: GroupView) -> Remedy:
 
 
 def _with_settings(remedies: tuple[Remedy, ...], failed: ResourceView) -> tuple[Remedy, ...]:
-    """Return the remedies with a button for the settings of the resource that has failed, before all others."""
+    """Return the remedies, with a button for the failed resource's settings first."""
     button, (first, *others) = change(failed.full_name), remedies or (Remedy(f"Check the settings of {failed.name}."),)
     if any(known.words == button.words for one in remedies for known in one.buttons):
         return remedies
@@ -126,12 +126,12 @@ def _with_settings(remedies: tuple[Remedy, ...], failed: ResourceView) -> tuple[
 
 
 def _sentences(texts: Iterable[str], names: Collection[str]) -> tuple[str, ...]:
-    """Return texts as sentences. One of these names at the beginning keeps its small letter."""
+    """Format texts as sentences. A leading name from `names` is not capitalized."""
     return tuple(f"{(text if text.split()[0] in names else capitalized(text)).removesuffix('.')}." for text in texts)
 
 
 def resource_trouble(resource: ResourceView, found: ResourceExplanation, log: ShownLog | None) -> Trouble | None:
-    """Return the box of a resource that has failed, or for which something would help."""
+    """Return the panel for a resource that has failed or has suggested fixes."""
     sign, _ = sign_of_resource(resource.state, resource.desired_state)
     if sign not in {"fail", "wait"} and (sign == "off" or not found.what_would_help):
         return None
@@ -145,7 +145,7 @@ def resource_trouble(resource: ResourceView, found: ResourceExplanation, log: Sh
 
 
 def node_trouble(node: NodeView, found: NodeExplanation) -> Trouble | None:
-    """Return the box of a node that is not simply up."""
+    """Return the panel for a node that is not simply up."""
     sign, _ = sign_of_node(node)
     if sign == "on" and not found.what_would_help:
         return None
