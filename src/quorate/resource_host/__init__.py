@@ -1,1 +1,1 @@
-"""Run a resource host: the process that runs the code of resource types."""
+"""The resource host: the process that runs the code of resource types."""

@@ -1,6 +1,6 @@
-"""Read the command line of a resource host, and start the resource host with `resource_host.runner`.
+"""Parse a resource host's command line, and start it with `resource_host.runner`.
 
-Tests can give `-` for `--lease`, `--holdings` or `--guard`. The resource host then runs without this part.
+Tests can pass `-` for `--lease`, `--holdings` or `--guard`, to run the resource host without that part.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ def _settings(arguments: list[str]) -> HostSettings:
 
 
 async def _serve(settings: HostSettings) -> None:
-    """Run the resource host, and end this process. Threads and tasks that resource types have left cannot delay it."""
+    """Run the resource host, then exit without waiting for threads and tasks that resource types have left."""
     status = 0
     try:
         runner = Runner(settings)
@@ -91,6 +91,6 @@ async def _serve(settings: HostSettings) -> None:
 
 if __name__ == "__main__":
     with contextlib.suppress(OSError):  # a container may forbid the call
-        give_up_capabilities(NEVER_NEEDED)  # programs of resources get all capabilities again when they start
+        give_up_capabilities(NEVER_NEEDED)  # resource programs regain all capabilities when they start
     with asyncio.Runner(loop_factory=RunningLoop) as loop:
         loop.run(_serve(_settings(sys.argv[1:])))

@@ -1,7 +1,7 @@
-"""Remember the secrets that resource types have read, and hide them in everything that a resource host reports.
+"""Track the secrets that resource types have read, and mask them in everything that a resource host reports.
 
-Each resource has a mask of its own. With a common mask, a program could print guesses, and see which of them is the
-secret of another resource.
+Each resource has its own mask. With a shared mask, a program could print guesses, and see which of them is another
+resource's secret.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ if TYPE_CHECKING:
     from typing_extensions import Buffer
 
 KEPT_VALUES: Final = 4
-"""How many values of one property are hidden. A program can still have a former value."""
+"""How many values of one property are masked. A program can still be using a previous value."""
 LOG_TEXT_LIMIT: Final = 500
-"""The longest text of a log line from a resource type, in characters (behaviours 04 §4)."""
+"""The maximum length of a log line from a resource type, in characters (behaviours 04 §4)."""
 DETAIL_LIMIT: Final = 2000
-"""The longest text about the state of a resource, in characters."""
+"""The maximum length of a resource's status detail, in characters."""
 _NOTHING: Final = SecretMask()
 
 
@@ -39,7 +39,7 @@ class KnownSecrets:
         self._masks: dict[str, SecretMask] = {}
 
     def add(self, resource_id: str, name: str, parts: Sequence[str]) -> None:
-        """Hide these parts of a secret property from now on."""
+        """Mask these parts of a secret property from now on."""
         properties = self._values.setdefault(stored_id(resource_id), {})
         former = properties.get(name, [])
         if parts not in former:
@@ -54,17 +54,17 @@ class KnownSecrets:
         self._masks.pop(stored_id(resource_id), None)
 
     def mask_of(self, resource_id: str) -> SecretMask:
-        """Return the mask for the texts of one resource. A copy has its own id, and its type knows the stored one."""
+        """Return the mask for one resource's messages. A clone instance shares the mask of its stored resource id."""
         return self._masks.get(stored_id(resource_id), _NOTHING)
 
     def hide_all(self, text: str) -> str:
-        """Return a text without the secrets of any resource. Only root may see the result."""
+        """Return `text` with the secrets of all resources masked. Only root may see the result."""
         for mask in tuple(self._masks.values()):
             text = mask.hide(text)
         return text
 
     def hide_in_report(self, report: channel.Report) -> channel.Report:
-        """Return a report without secrets in its texts for people, which are then shortened."""
+        """Return a report with its human-readable fields masked, and then truncated."""
         match report:
             case channel.State():
                 return self._hide_in_state(report)
@@ -80,12 +80,12 @@ class KnownSecrets:
             case channel.CommandRefused():
                 return replace(report, detail=self._shown(report.resource_id, report.detail))
             case channel.ControlAnswer() | channel.RequestToCluster():
-                return report  # an answer does not name its resource, so it passes `hide_in_answer`; requests are data
+                return report  # a response does not name its resource (see `hide_in_answer`); requests are data
             case _ as unreachable:
                 assert_never(unreachable)
 
     def hide_in_answer(self, resource_id: str, answer: channel.ControlAnswer) -> channel.ControlAnswer:
-        """Return the answer of a resource without secrets in its problem, and in a body that is a text."""
+        """Return a resource's response with secrets masked in its problem, and in its body if that is a string."""
         hide = self.mask_of(resource_id).hide
         body = hide(answer.body) if isinstance(answer.body, str) else answer.body
         return replace(answer, body=body, problem=self._shown(resource_id, answer.problem))
@@ -100,7 +100,7 @@ class KnownSecrets:
         return self.mask_of(resource_id).hide_and_shorten(text, limit)
 
     def standard_error(self) -> io.TextIOWrapper:
-        """Return a stream to the log of this process that hides all secrets, for tracebacks and `print` in a type."""
+        """Return a stderr stream that masks all secrets, for tracebacks and `print` calls in a type."""
         return io.TextIOWrapper(
             io.BufferedWriter(_HidingLog(self)), encoding="utf-8", errors="backslashreplace", line_buffering=True
         )

@@ -1,7 +1,7 @@
-"""Find and stop what OCF agents have left on this node (decision 0208).
+"""Find and stop what OCF agents have left running on this node (decision 0208).
 
-The service asks for that with `Search`, for resources that should not run here. After the death of a resource host, the
-next one does it by itself, and reports these resources as stopping. So their groups cannot start elsewhere meanwhile.
+The daemon requests that with `Search`, for resources that should not be running here. After a resource host dies, its
+successor does it on its own, and reports these resources as stopping. So their groups cannot start elsewhere meanwhile.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ from quorate.wire.holdings import OtherHolding
 
 STOP_AGAIN_S: Final = 2.0
 MAX_STOPS: Final = 16
-"""So many agents stop at the same time after the end of the lease."""
+"""The maximum number of agents that stop concurrently after the lease has expired."""
 
 AskAgent = Callable[[channel.Open, AgentAction], Awaitable[str]]
-"""Returns what an agent finds of a resource. Can raise anything."""
+"""Runs an action of an agent, and returns what it finds of the resource. Can raise anything."""
 
 
 class Leftovers:
-    """Finds and stops what agents have left, for one resource host. `report` sends a message to the service."""
+    """Finds and stops the leftovers of agents for one resource host. `report` sends a message to the daemon."""
 
     def __init__(
         self, notes: StartNotes, holdings: HoldingsClient, ask: AskAgent, report: Callable[[channel.Report], None]
@@ -42,7 +42,7 @@ class Leftovers:
         """The state of each resource that a dead host has left, until it has stopped."""
 
     async def search(self, command: channel.Search) -> channel.ControlAnswer:
-        """Return what is left of a resource afterwards. Stop it only if it has a start note."""
+        """Return what is left of a resource after the search. Stop it only if it has a start marker."""
         note = await in_thread(self._notes.read, command.resource_id)
         spec = note.spec if note is not None else command.spec
         try:
@@ -64,9 +64,9 @@ class Leftovers:
         self._notes.delete(resource_id)
 
     async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:
-        """Stop the agents of these resources: groups side by side, and each group in this order. Return the failures.
+        """Stop the agents of these resources: groups concurrently, each group in this order. Return the failures.
 
-        The notes stay, because the sentinel may die before it has the result.
+        The start markers are kept, because the sentinel may die before it has the result.
         """
         failures, groups, turns = list[str](), defaultdict[str, list[channel.Open]](list), asyncio.Semaphore(MAX_STOPS)
         for resource_id in resources:
@@ -90,7 +90,7 @@ class Leftovers:
         return failures
 
     def stop_after_crash(self, note: StartNote) -> asyncio.Task[None]:
-        """Begin to stop a resource that a dead host has left. The task ends when the resource has stopped."""
+        """Start stopping a resource that a dead host has left. The task finishes when the resource has stopped."""
         self._show(note, channel.ReportedState.STOPPING, "ending: its resource host has ended")
         return start_task(self._stop_at_last(note), f"stop {note.spec.resource_id}")
 

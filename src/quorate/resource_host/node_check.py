@@ -1,7 +1,7 @@
-"""The program that asks one resource type if this node has what a new resource needs. The service starts it.
+"""A subprocess that runs one resource type's preflight checks for a new resource. The daemon starts it.
 
-It reads a NodeQuestion from standard input, and prints a NodeAnswer. The type runs in this process alone, so its code
-cannot delay the service. It has no lease, so it can start nothing and add no address.
+It reads a `NodeQuestion` from stdin, and prints a `NodeAnswer`. The type runs only in this process, so its code cannot
+stall the daemon. It has no lease, so it can start nothing and add no address.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from quorate.sdk.memory import (
 
 MOST_CHECKS: Final = 20
 TEXT_LIMIT: Final = 300
-"""The longest text of a check, in characters."""
+"""The maximum length of a check's text, in characters."""
 
 
 class _VisibleUnits(MemoryUnits):
@@ -71,14 +71,14 @@ class _VisibleMounts(MemoryMounts):
 
 
 class _LookingContext(RecordingContext):
-    """A context whose facilities look at this node, but refuse to change it."""
+    """A context whose facilities can inspect this node, but refuse to change it."""
 
     def __init__(self, question: NodeQuestion) -> None:
         super().__init__(question.properties, {})
         self.name, self.node = question.name, question.node
         world, holdings = World(grants_holdings=False), HoldingsClient("node check", None)
         table = AddressTable(None)
-        table.neighbours = Neighbours(ignores_probes=True)  # all possible owners ask for the address at the same time
+        table.neighbours = Neighbours(ignores_probes=True)  # all possible owners probe the address at the same time
         self.addresses = HostedAddresses("", table, holdings, lambda: False, self.log)
         self.units = _VisibleUnits(world, HostedUnits("", holdings, lambda: False))
         self.processes = MemoryProcesses(world)
@@ -101,7 +101,7 @@ async def _answer(question: NodeQuestion) -> NodeAnswer:
 
 
 def _short(what: object) -> str:
-    return SecretMask().hide_and_shorten(readable(what), TEXT_LIMIT)  # the check of a node gets no secrets
+    return SecretMask().hide_and_shorten(readable(what), TEXT_LIMIT)  # a preflight check gets no secrets
 
 
 def _limited(check: NodeCheck) -> NodeCheck:
@@ -109,8 +109,8 @@ def _limited(check: NodeCheck) -> NodeCheck:
 
 
 def main() -> None:
-    """Answer one question. What the type prints is dropped, and threads that it has left do not delay the end."""
-    with contextlib.suppress(OSError):  # if memory is short, the kernel ends this process before all others
+    """Handle one request. Discard the type's own output, and exit without waiting for threads that it has left."""
+    with contextlib.suppress(OSError):  # make this process the OOM killer's first choice
         Path("/proc/self/oom_score_adj").write_text("1000")
     question = decode(sys.stdin.buffer.read(), NodeQuestion, "question")
     with os.fdopen(os.dup(1), "wb") as answer, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device

@@ -1,7 +1,7 @@
-"""Notice a network outage that the lease survives, so that it fails no health check (decision 0283).
+"""Detect a network outage that the lease survives, so that it does not fail health checks (decision 0283).
 
-During such an outage, replicated and shared disks wait for the network, and so does every program that uses them.
-A resource host sees the outage on its lease page: the renewals stop.
+During such an outage, replicated and shared disks block on the network, and so does every program that uses them. A
+resource host sees the outage on its lease page: the renewals stop.
 """
 
 from __future__ import annotations
@@ -12,15 +12,15 @@ from typing import Final
 
 MIN_GAP_S: Final = 1.0
 MISSED_RENEWALS: Final = 3
-"""An outage is a gap between two renewals that is so many times as long as usual, and at least MIN_GAP_S."""
+"""A gap between two renewals is an outage if it is this many times the usual gap, and at least `MIN_GAP_S`."""
 SAMPLES: Final = 9
-"""The usual gap is the median of so many gaps."""
+"""The usual gap is the median of this many gaps."""
 RECOVERY_S: Final = 5.0
-"""Seconds for an election, a new iSCSI session, or the record that a primary is alone."""
+"""The time allowed for an election, a new iSCSI session, or recording that a primary runs alone."""
 
 
 class Outages:
-    """Knows until when failed checks are expected on this node. Times are seconds since boot."""
+    """Tracks until when failed checks are expected on this node. Times are seconds since boot."""
 
     def __init__(self) -> None:
         self._gaps_s = deque([math.inf] * SAMPLES, SAMPLES)
@@ -29,12 +29,12 @@ class Outages:
         self._calm_s = self._limit_s = -math.inf
 
     def note_lease(self, now_s: float, left_s: float) -> None:
-        """Note how much is left of the lease. The watchdog thread calls this several times a second."""
+        """Record the remaining lease time. The watchdog thread calls this several times a second."""
         gap_s, lease_s = now_s - self._renewed_s, self._lease_until_s - self._renewed_s
         if gap_s > self._outage_gap_s:
-            if self._renewed_s > self._calm_s:  # outages in quick succession share one limit
+            if self._renewed_s > self._calm_s:  # outages in quick succession share one deadline
                 self._limit_s = self._renewed_s + 2 * lease_s + RECOVERY_S
-            # TCP doubles its pauses, so a connection can stay silent for as long again.
+            # TCP backs off exponentially, so a connection can stay stalled for as long again.
             self._calm_s = max(self._calm_s, now_s + min(gap_s, lease_s) + RECOVERY_S)
         if left_s and abs(now_s + left_s - self._lease_until_s) > 0.001:
             self._gaps_s.append(gap_s)
@@ -42,5 +42,5 @@ class Outages:
             self._renewed_s, self._lease_until_s = now_s, now_s + left_s
 
     def excuses(self, began_s: float) -> bool:
-        """Return True if an outage can have caused the failure of a check that began at this time."""
+        """Return True if an outage may have caused the failure of a check that started at this time."""
         return began_s < min(self._calm_s, self._limit_s)

@@ -1,12 +1,12 @@
-"""Limit the processes and the memory of a resource type that has a resource host of its own.
+"""Limit the processes and memory of a resource type that has a dedicated resource host.
 
-The code should start programs with `context.processes`. These programs run outside of the limits, and end with the
-resource. But the code can also start processes by itself, for example with `subprocess`, and a mistake can start them
-without end. All processes that the host starts by itself are in a control group with few processes. They are ended when
-the resource is offline, and before a new host starts. The process helpers of the host leave this group
+A type should start programs with `context.processes`. Those run outside these limits, and stop with the resource. But
+its code can also spawn processes directly, for example with `subprocess`, and a bug can become a fork bomb. So
+everything that the host spawns directly is in a cgroup with a low `pids.max`. These processes are killed when the
+resource is offline, and before a new host starts. The host's process helpers leave this cgroup
 (`adapters.process.helper`).
 
-This machine may not let the node make control groups. Then only the memory is limited.
+If the machine does not let the node create cgroups, only the memory is limited.
 """
 
 from __future__ import annotations
@@ -24,22 +24,25 @@ from quorate.adapters.process.requests import GROUP_VARIABLE
 from quorate.adapters.program_groups import HOSTS, LimitsUnavailable, first_controllers
 
 PROCESSES: Final = 200
-"""The largest number of processes and threads of the host, together with those that the code of the type starts."""
+"""The maximum number of processes and threads of the host, including those that the type's code spawns."""
 MEMORY_BYTES: Final = 1 << 30
-"""The largest memory for the data of one process. If the code needs more, it gets a MemoryError."""
+"""The RLIMIT_DATA of each process. If the code needs more, it gets a MemoryError."""
 NAME: Final = "quorate-type-"
-"""The beginning of the name of each of these control groups."""
+"""The name prefix of these cgroups."""
 OLD_S: Final = 60.0
-"""Seconds after which a control group without processes counts as left behind, and not as new."""
+"""The age at which an empty cgroup counts as stale rather than new."""
 END_LIMIT_S: Final = 1.0
-"""The longest time to wait for the end of killed processes."""
+"""The timeout for killed processes to exit."""
 
 
 class OwnCode:
-    """The processes that the code of one resource type starts by itself, and their limits."""
+    """Limits and cleans up the processes that one resource type's code spawns directly."""
 
     def __init__(self, record: Path) -> None:
-        """Limit this process. `record` is the file that names the control group for the next host of this name."""
+        """Apply the limits to this process.
+
+        `record` is the file that names the cgroup for the next host of this name.
+        """
         self._group: Path | None = None
         self._record = record
         self._is_active = False
@@ -62,7 +65,7 @@ class OwnCode:
             self._group = group
 
     def note_state(self, *, active: bool) -> int:
-        """Note if the resource is offline. When it becomes offline, kill the processes that its type has started.
+        """Record whether the resource is active. When it goes offline, kill the processes that its type has spawned.
 
         Return the number of killed processes.
         """
@@ -70,18 +73,18 @@ class OwnCode:
         return _end_processes(self._group) if was_active and not active and self._group is not None else 0
 
     def close(self) -> None:
-        """End the processes, and remove the control group, because this host ends."""
+        """Kill the processes and remove the cgroup, because this host is exiting."""
         if self._group is not None:
             with contextlib.suppress(OSError):
                 _end_processes(self._group)
                 Path(os.environ[GROUP_VARIABLE]).write_text("0")
                 self._group.rmdir()
-                if self._record.read_text() == str(self._group):  # after an upgrade, the file is that of the next host
+                if self._record.read_text() == str(self._group):  # after an upgrade, the file belongs to the next host
                     self._record.unlink()
 
 
 def _remove_old_groups(parent: Path) -> None:
-    """Remove the control groups of hosts that were killed and never started again. Groups with processes stay."""
+    """Remove the cgroups of hosts that were killed and never restarted. Cgroups with processes stay."""
     for group in parent.glob(f"{NAME}*"):
         with contextlib.suppress(OSError):
             if time.time() > group.stat().st_mtime + OLD_S:  # noqa: TID251 - as in the times of files
@@ -89,9 +92,9 @@ def _remove_old_groups(parent: Path) -> None:
 
 
 def _end_processes(group: Path) -> int:
-    """Kill all processes of a control group but this one, and return their number. Raises OSError."""
+    """Kill all processes in a cgroup except this one, and return their number. Raises OSError."""
     most = (group / "pids.max").read_text()
-    (group / "pids.max").write_text("0")  # no process can start another one meanwhile
+    (group / "pids.max").write_text("0")  # no process can fork meanwhile
     killed: set[int] = set()
     unread: set[int] = set()
     deadline_s = time.monotonic() + END_LIMIT_S
@@ -112,9 +115,9 @@ def _end_processes(group: Path) -> int:
 
 
 def _has_ended(pid: int) -> bool:
-    """Read the exit status of a child of this process. Until this is done, an ended process stays in the control group.
+    """Reap a child process. A zombie stays in the cgroup until it is reaped.
 
-    Return True if the process has ended, or is the child of another process.
+    Return True if the process has exited, or is not our child.
     """
     try:
         return os.waitpid(pid, os.WNOHANG)[0] == pid

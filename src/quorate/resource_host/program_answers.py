@@ -1,4 +1,4 @@
-"""Answer the requests of programs: in the resource host if it knows the answer, and otherwise through the service."""
+"""Handle the requests of programs: in the resource host if it can, and otherwise by forwarding to the daemon."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from quorate.wire.host_channel import FailureKind
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_answer, refusal
 
 FORWARDED: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
-"""The beginnings of the paths that the service answers."""
+"""The path prefixes that the daemon handles."""
 
 
 class ProgramAnswers:
-    """Answers the programs of one resource. `forward` passes a request on to the service."""
+    """Handles the requests of one resource's programs. `forward` passes a request on to the daemon."""
 
     def __init__(
         self,
@@ -29,7 +29,7 @@ class ProgramAnswers:
         self._forward = forward
 
     async def answer(self, request: ProgramRequest) -> ProgramAnswer:
-        """Return the answer to a request. The answer to `GET /v1/stopping` comes when the resource is about to stop."""
+        """Return the response to a request. `GET /v1/stopping` blocks until the resource is about to stop."""
         instance = self._instance
         reports = instance.reports
         match request.method, request.path:

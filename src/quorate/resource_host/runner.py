@@ -1,16 +1,16 @@
-"""Run a resource host, which receives commands of the service, runs resource types, and sends reports.
+"""Run a resource host, which receives the daemon's commands, runs resource types, and sends reports.
 
-`resource_host.server` receives the commands. `Runner` checks the number in each command, which is called its token, and
-refuses commands that are older than the newest one. Each resource has its own instance with a state machine. A resource
-host does not know groups, dependencies or policies: it carries out commands as long as the lease is valid.
+`resource_host.server` receives the commands. `Runner` checks each command's fencing token, and rejects commands that
+are older than the newest one. Each resource has its own instance with a state machine. A resource host knows no groups,
+dependencies or policies: it executes commands as long as the lease is valid.
 
-If the service disconnects, the resources go on. When the lease is over, the sentinel freezes the resource host.
-Otherwise every resource is ended at once, and no resource comes online until there is a new lease. After SIGTERM, the
-resource host ends all resources and exits with status 0.
+If the daemon disconnects, the resources keep running. When the lease expires, the sentinel freezes the resource host.
+Otherwise every resource is terminated immediately, and none comes online until there is a new lease. On SIGTERM, the
+resource host terminates all resources and exits with status 0.
 
-The resource host first starts its process helper, then the watchdog thread, then the server. When it stops, the server
-refuses commands, and all resources end. Then every program that is left is killed, and the process helper ends. The
-watchdog thread and the server end last.
+The resource host starts its process helper, then the watchdog thread, then the server. On shutdown, the server rejects
+commands, and all resources are terminated. Then any remaining programs are killed, and the process helper exits. The
+watchdog thread and the server stop last.
 """
 
 from __future__ import annotations
@@ -67,17 +67,17 @@ from quorate.wire.host_names import OWN_PREFIX
 from quorate.wire.lease_page import LeaseReader
 
 CLOSE_LIMIT_S: Final = 5.0
-"""Seconds that a host which ends waits for the resources that are being closed."""
+"""How long an exiting host waits for the resources that are being closed."""
 
 IMPORT_LIMIT_S: Final = 30.0
-"""The shortest time limit for the import of a resource type, which takes long on a busy machine."""
+"""The minimum timeout for importing a resource type, which is slow on a busy machine."""
 
 
 class Runner:
     """Runs one resource host: passes commands to the instances, and sends their reports."""
 
     def __init__(self, settings: HostSettings) -> None:
-        """Start the process helper, which starts programs. Raises OSError and BadLeasePage."""
+        """Start the process helper, which launches programs. Raises OSError or BadLeasePage."""
         self._settings = settings
         self._lease = lease = LeaseReader(settings.lease) if settings.lease is not None else None
         if lease is not None:
@@ -88,21 +88,20 @@ class Runner:
         self.known_secrets = KnownSecrets()
         self._instances: dict[str, Instance] = {}
         self._ends: dict[str, tuple[Callable[[], Awaitable[None]], ...]] = {}
-        """The functions that end everything of a resource, in their order. Programs use file systems and addresses, so
-        they end first."""
+        """The cleanup functions of each resource, in order. Programs come first, because they use file systems and
+        addresses."""
         self._reading = defaultdict[str, asyncio.Lock](asyncio.Lock)
         self._opening: dict[str, asyncio.Task[None]] = {}
         self._waiting: dict[str, channel.Online] = {}
-        """Commands to bring a resource online that wait until its `open` has returned.
+        """The `Online` commands that are waiting for their resource's `open` to return.
 
-        These commands will be carried out, so an inventory must include their resources.
-        """
+        They will be executed, so an inventory must include their resources."""
         self._highest_tokens: dict[str, int] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._stopping = asyncio.Event()
         self._launcher = Launcher(settings.lease)
         self._own_code: OwnCode | None = None
-        if settings.name.startswith(OWN_PREFIX):  # after the start of the helper, which has no such limits
+        if settings.name.startswith(OWN_PREFIX):  # after starting the helper, which must not inherit these limits
             self._own_code = OwnCode(settings.socket.with_suffix(".group"))
         self._holdings = HoldingsClient(settings.name, settings.holdings)
         self._watchdog_thread = WatchdogThread(
@@ -145,7 +144,7 @@ class Runner:
             for instance in list(self._instances.values()):
                 await instance.offline_event.wait()
                 await instance.end_standby()
-            if self._tasks:  # the service ends the host of a deleted resource at once, while its type still cleans up
+            if self._tasks:  # the daemon stops a deleted resource's host while its type still cleans up
                 await asyncio.wait(self._tasks, timeout=CLOSE_LIMIT_S)
         finally:
             self._launcher.close()
@@ -157,7 +156,7 @@ class Runner:
                 self._own_code.close()
 
     async def stop_agents(self) -> list[str]:
-        """Do nothing but stop the agents that the settings name (decision 0270). Return the failures."""
+        """Only stop the agents that the settings name (decision 0270). Return the failures."""
         self._watchdog_thread.start()
         try:
             return await self._leftovers.stop_without_lease(self._settings.stop)
@@ -184,15 +183,15 @@ class Runner:
             release=RELEASE,
         )
 
-    # What instances ask for (context.ResourceHost)
+    # The interface for instances (instance.ResourceHost)
     # --------------------------------------------------------------------------
 
     def report(self, state: channel.State | channel.ReplicaReport) -> None:
-        """Send the state of a resource to every connected service."""
+        """Send the state of a resource to every connected daemon."""
         self._server.broadcast(state)
 
     def replica_file(self, resource_id: str) -> Path:
-        """Return the path of the file with what this node must know about its replica of a resource."""
+        """Return the path of the file with the persistent state of this node's replica of a resource."""
         return self._settings.replicas / f"{resource_id}.json"
 
     def log(self, resource_id: str, level: LogLevel, text: str) -> None:
@@ -200,7 +199,7 @@ class Runner:
         self._server.broadcast(channel.LogRecord(resource_id.removesuffix(SEARCH_SUFFIX), level, text, boot_time_s()))
 
     def held(self, resource_id: str, *, held: bool) -> None:
-        """Tell the watchdog thread if the resource must end at the end of the lease."""
+        """Tell the watchdog thread whether the resource must be terminated when the lease expires."""
         (self._watchdog_thread.add_resource if held else self._watchdog_thread.remove_resource)(resource_id)
         if not held:
             self._sockets[resource_id].close()
@@ -209,21 +208,21 @@ class Runner:
             self.log(resource_id, "warning", words)
 
     async def register_other_changes(self, instance: Instance) -> None:
-        """Tell the sentinel that the resource may change its node in ways that only its type can undo."""
+        """Notify the sentinel that the resource may change its node in ways that only its type can undo."""
         if instance.kind.manifest.changes_more:
             await self._holdings.register(instance.resource_id, OtherHolding(instance.resource_id))
 
     async def release_other_changes(self, instance: Instance) -> None:
-        """Tell the sentinel that the type has undone all changes of the resource."""
+        """Notify the sentinel that the type has undone all of the resource's changes."""
         if instance.kind.manifest.changes_more:
             await self._holdings.release(instance.resource_id, OtherHolding(instance.resource_id))
 
     def facilities(self, instance: Instance) -> Facilities:
-        """Return the objects with which a resource type starts programs, adds addresses and so on."""
+        """Create the facilities with which a resource type starts programs, adds addresses and so on."""
         resource_id = instance.resource_id
         lease_is_valid = self._watchdog_thread.lease_is_valid
         answers = ProgramAnswers(instance, lease_is_valid, self._requests.ask)
-        # Names of resource hosts are never ids of resources, so the sockets of hosts have other paths.
+        # Resource ids never equal host names, so this path cannot collide with a host's socket.
         socket = ProgramSocket(self._settings.socket.with_name(f"{resource_id}.sock"), answers.answer)
         self._sockets[resource_id] = socket
 
@@ -263,7 +262,7 @@ class Runner:
         return Facilities(processes, addresses, units, mounts, reservations, HostedValues(ask), authority)
 
     def catch_up(self) -> None:
-        """End the resources that the sentinel has killed during a suspension, before that looks like their failure."""
+        """Terminate the resources that the sentinel killed during a suspension, before they appear to have failed."""
         if self._lease is not None and (total_s := paused_s()) != self._paused_s:
             self._paused_s = total_s
             self._lease_over(frozenset(self._instances) - self._lease.kept())
@@ -273,7 +272,7 @@ class Runner:
         self._requests.release_locks(instance)
 
     async def end_by_force(self, resource_id: str) -> None:
-        """End everything of a resource without the code of its type. Raises OSError."""
+        """Forcibly remove everything that a resource holds, bypassing its type. Raises OSError."""
         for end in self._ends[resource_id]:
             await end()
 
@@ -326,12 +325,12 @@ class Runner:
         self._before_commands(command.resource_id, start_task(answer(), f"search {command.resource_id}"))
 
     def _before_commands(self, resource_id: str, task: asyncio.Task[None]) -> None:
-        """Let all further commands for a resource wait for the end of a task."""
+        """Make all further commands for a resource wait until a task has finished."""
         self._opening[resource_id] = task
         task.add_done_callback(lambda _: self._opening.pop(resource_id))
 
     async def _ask_agent(self, spec: channel.Open, action: AgentAction) -> str:
-        """Ask an agent in an instance of its own, which can have other properties than the resource has now."""
+        """Run an agent action in a separate instance, whose properties can differ from the resource's current ones."""
         kind = await in_thread(find_type, spec.type_name)
         properties = complete_properties(kind.manifest, spec.properties, spec.secrets)
         instance = Instance(spec, kind, properties, self, is_search=True)
@@ -370,7 +369,7 @@ class Runner:
             self._spawn(instance.close(deleted=command.deleted))
 
     def _change_state(self, command: channel.Online | channel.Offline | channel.Terminate) -> None:
-        """Carry out a command that starts or ends a resource. Refuse the command if a newer one has arrived before it.
+        """Execute a command that starts or stops a resource. Reject it if a newer one has already arrived.
 
         If the resource is still being opened, the command waits.
         """
@@ -423,7 +422,7 @@ class Runner:
 
     def _open(self, command: channel.Open, *, is_read: bool = False) -> None:
         opening = self._opening.get(command.resource_id)
-        if opening is not None:  # a former service may have sent it; never run two instances of a resource
+        if opening is not None:  # a previous daemon may have sent it; never run two instances of a resource
             opening.add_done_callback(lambda _: self._open(command))
             return
         if is_agent(command.type_name) and not is_read:
@@ -456,9 +455,9 @@ class Runner:
             self._opening[command.resource_id] = opening
 
     async def _read_and_open(self, command: channel.Open) -> None:
-        """Let an agent describe itself in a thread, so that a slow agent delays no other resource."""
+        """Read an agent's metadata in a thread, so that a slow agent delays no other resource."""
         try:
-            async with self._reading[command.type_name]:  # the first answer is kept for all resources of the agent
+            async with self._reading[command.type_name]:  # the first result is cached for all resources of the agent
                 await in_thread(find_type, command.type_name)
         except UnknownType as problem:
             self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, readable(problem))
@@ -473,13 +472,13 @@ class Runner:
         return self._own_code is not None and is_offline and former.spec.type_name == command.type_name
 
     def _has_new_code(self, instance: Instance) -> bool:
-        """Return True if the code of the type was changed, and the resource can use the new code."""
+        """Return True if the type's code has changed, and the resource can switch to the new code."""
         if not self._can_replace(instance, instance.spec):
             return False
         try:
             return find_type(instance.spec.type_name) is not instance.kind
         except UnknownType:
-            return False  # the former code still works
+            return False  # the previous code still works
 
     async def _finish_open(self, instance: Instance, former: Instance | None) -> None:
         try:
@@ -511,7 +510,7 @@ class Runner:
                 instance.handle_event(phases.EndWanted("this node's lease has expired"))
             elif instance.resource_id in resources and instance.replica is not None:
                 ending = start_task(instance.end_standby(), f"end standby {instance.resource_id}")
-                if instance.resource_id not in self._opening:  # the next order must not start it while it ends
+                if instance.resource_id not in self._opening:  # the next command must not start it meanwhile
                     self._before_commands(instance.resource_id, ending)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:

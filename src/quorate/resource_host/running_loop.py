@@ -1,4 +1,4 @@
-"""The event loop of a resource host. Its clock stands still while the sentinel has frozen the host."""
+"""The event loop of a resource host. Its clock is paused while the sentinel has frozen the host."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.runtime.overriding import override
 
 
 class RunningLoop(asyncio.SelectorEventLoop):
-    """An event loop whose timers and time limits do not count a suspension, also those of resource types."""
+    """An event loop whose timers and timeouts, including those of resource types, exclude time spent suspended."""
 
     @override
     def time(self) -> float:

@@ -1,8 +1,8 @@
-"""Connect a resource host with the service, which sends commands and gets reports.
+"""The socket server through which the daemon sends commands to a resource host, and receives its reports.
 
-Over each new connection, the resource host first sends the states of all its resources. The resource host closes a
-connection if the service breaks the protocol, or if more than BACKLOG_LIMIT_BYTES bytes wait for it. A service that
-connects again gets all states again.
+On each new connection, the resource host first sends the states of all its resources. It closes a connection if the
+daemon violates the protocol, or if the write buffer exceeds `BACKLOG_LIMIT_BYTES`. A daemon that reconnects gets all
+states again.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -20,14 +20,13 @@ from quorate.runtime.overriding import override
 from quorate.wire.host_channel import BadFrame, Command, InventoryReport, Report, command_decoder, encode
 
 BACKLOG_LIMIT_BYTES: Final = 4 << 20
-"""The most bytes that may wait for one service.
+"""The maximum write buffer size for one daemon.
 
-4 MiB have room for several thousand states, so a service that is so late hangs.
-"""
+4 MiB hold several thousand states, so a daemon that is this far behind has hung."""
 
 
 class Connection(asyncio.Protocol):
-    """Receives the commands of one service, and sends reports to it."""
+    """Receives the commands of one daemon, and sends reports to it."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -59,7 +58,7 @@ class Connection(asyncio.Protocol):
             self._server.on_command(command, self)
 
     def send(self, report: Report) -> None:
-        """Send a report to this service. If the service is slow, the report waits."""
+        """Send a report to this daemon. If the daemon is slow, the report is buffered."""
         if self._transport is None:
             return
         self._transport.write(encode(self._server.hide_secrets(report)))
@@ -67,18 +66,18 @@ class Connection(asyncio.Protocol):
             self.drop()
 
     def close(self) -> None:
-        """Close the connection after all waiting reports were sent."""
+        """Close the connection after flushing all buffered reports."""
         if self._transport is not None:
             self._transport.close()
 
     def drop(self) -> None:
-        """Close the connection at once. Waiting reports are lost."""
+        """Abort the connection. Buffered reports are lost."""
         if self._transport is not None:
             self._transport.abort()
 
 
 class Server:
-    """Accepts the connections of services to one resource host."""
+    """Accepts the daemon's connections to one resource host."""
 
     def __init__(
         self,
@@ -92,10 +91,10 @@ class Server:
         self.on_command = on_command
         self.on_connected = on_connected
         self.connections: dict[Connection, None] = {}
-        """The connections in the order in which they were made."""
+        """The connections, oldest first."""
         self._listener: asyncio.Server | None = None
         self._inode = 0
-        """The number of the socket's file, which tells if the path still leads to this host."""
+        """The inode of the socket file, which shows whether the path still leads to this host."""
 
     async def start(self, path: Path) -> None:
         """Listen on a Unix socket that only root can open.
@@ -118,17 +117,17 @@ class Server:
             os.umask(before)
 
     def broadcast(self, report: Report) -> None:
-        """Send a report to every connected service."""
+        """Send a report to every connected daemon."""
         for connection in list(self.connections):
             connection.send(report)
 
     def send_to_newest(self, report: Report) -> None:
-        """Send a report to the service that connected last, if there is one."""
+        """Send a report to the daemon that connected last, if there is one."""
         if self.connections:
             next(reversed(self.connections)).send(report)
 
     async def stop(self, path: Path) -> None:
-        """Send all waiting reports, close all connections, and remove the socket."""
+        """Flush all buffered reports, close all connections, and remove the socket."""
         if self._listener is not None:  # otherwise the socket belongs to another host
             self._listener.close()
             if _inode(path) == self._inode:  # a host of the next release may use this path now
@@ -139,7 +138,7 @@ class Server:
 
 
 def _inode(path: Path) -> int:
-    """Return the number of the file at this path; 0 if there is none."""
+    """Return the inode of this path, or 0 if it does not exist."""
     try:
         return path.stat().st_ino
     except FileNotFoundError:

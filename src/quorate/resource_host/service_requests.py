@@ -1,7 +1,6 @@
-"""Pass requests of programs on to the service, and wait if the service is restarting.
+"""Forward the requests of programs to the daemon, and wait if the daemon is restarting.
 
-A program must not fail because the service restarts. So a request without an answer is sent again when the next service
-connects.
+A program must not fail because the daemon restarts. So an unanswered request is resent when the next daemon connects.
 """
 
 from __future__ import annotations
@@ -18,16 +17,16 @@ from quorate.wire.host_channel import RequestAnswer, RequestToCluster
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, refusal
 
 ANSWER_LIMIT_S: Final = 10.0
-"""The longest wait for an answer. A service restarts in some two seconds."""
+"""The response timeout. The daemon restarts in about two seconds."""
 REPEAT_S: Final = 0.1
-"""The pause before a request is repeated because the service does not know enough yet."""
+"""The delay before a request is retried because the daemon is not ready to handle it."""
 LOCKS: Final = "/v1/locks"
 
 
 class ServiceRequests:
-    """The requests of all programs of a resource host that wait for the service.
+    """The pending requests from all of a resource host's programs to the daemon.
 
-    `send` sends a request to the newest service, and does nothing if no service is connected.
+    `send` sends a request to the newest daemon, and does nothing if none is connected.
     """
 
     def __init__(self, send: Callable[[RequestToCluster], None]) -> None:
@@ -35,8 +34,8 @@ class ServiceRequests:
         self._waiting: dict[str, tuple[RequestToCluster, asyncio.Future[ProgramAnswer | None]]] = {}
 
     async def ask(self, instance: Instance, request: ProgramRequest) -> ProgramAnswer:
-        """Return the answer of the service, or a refusal if no service answers in time."""
-        if instance.is_search:  # the resource does not run here, so the service would never answer
+        """Send a request to the daemon and return its response, or a 503 error if it does not respond in time."""
+        if instance.is_search:  # the resource does not run here, so the daemon would never respond
             return refusal(503, error("program_service_silent"))
         reports, request_id = instance.reports, uuid.uuid4().hex
         takes_lock = request.path.startswith(LOCKS)
@@ -64,20 +63,20 @@ class ServiceRequests:
             del self._waiting[message.request_id]
 
     def release_locks(self, instance: Instance) -> None:
-        """Release all locks of a resource whose programs have ended.
+        """Release all locks of a resource whose programs have exited.
 
-        Nobody waits for the answer. If no service is connected, the next one learns the present locks anyway.
+        The response is not awaited. If no daemon is connected, the next one learns the current locks anyway.
         """
         request = ProgramRequest(method="DELETE", path=LOCKS)
         self._send(RequestToCluster(uuid.uuid4().hex, instance.resource_id, instance.token, request))
 
     def answered(self, message: RequestAnswer) -> None:
-        """Give an answer of the service to the request that waits for it."""
+        """Deliver a response from the daemon to the request that is waiting for it."""
         _, answer = self._waiting.get(message.request_id, (None, None))
         if answer is not None and not answer.done():
             answer.set_result(message.answer)
 
     def service_connected(self) -> None:
-        """Send all waiting requests to the service that has just connected."""
+        """Resend all pending requests to the daemon that has just connected."""
         for message, _ in list(self._waiting.values()):
             self._send(message)

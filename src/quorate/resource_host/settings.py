@@ -8,7 +8,7 @@ from quorate.model.base import LocalValue
 
 
 class HostSettings(LocalValue, kw_only=True):
-    """The options of a resource host from its command line. None stands for `-`: the host runs without this part."""
+    """The command-line options of a resource host. None stands for `-`: the host runs without that part."""
 
     name: str
     socket: Path
@@ -17,9 +17,9 @@ class HostSettings(LocalValue, kw_only=True):
     guard: str | None
     secret_keys: Path
     heartbeat_keys: Path
-    """The file with the keys from which the authorities of resources are derived."""
+    """The file with the keys from which the resources' CAs are derived."""
     replicas: Path
-    """The folder with what the node must know about its replicas after a restart."""
+    """The directory with the persistent state of this node's replicas."""
     start_notes: Path
     stop: tuple[str, ...] = ()
-    """The ids of resources. If there are any, the host only stops their agents, and takes no commands."""
+    """Resource ids. If there are any, the host only stops their agents, and accepts no commands."""

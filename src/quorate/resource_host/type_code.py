@@ -1,7 +1,7 @@
-"""Protect a resource host from the code of resource types: from what it raises, and from what it reports.
+"""Protect a resource host from what the code of resource types raises and reports.
 
-Without this module, `sys.exit()` in one resource type would end the resource host, and a text that cannot be sent would
-hide the states of all its resources from the service.
+Without this module, `sys.exit()` in one type would exit the resource host, and one unserializable message would hide
+the states of all its resources from the daemon.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from quorate.runtime.overriding import override
 Result = TypeVar("Result")
 
 UNMASKED_LIMIT: Final = 100_000
-"""The longest text that the host keeps, in characters. `KnownSecrets` shortens it further, after it has masked it."""
+"""The maximum length of a text that the host keeps. `KnownSecrets` truncates it further after masking it."""
 
 
 class WouldEndHost(Exception):
-    """Stands for an exception that Python does not treat as an error, such as SystemExit. The cause is that exception.
+    """Wraps a BaseException, such as SystemExit, that a resource type raised. That exception is its `__cause__`.
 
-    The resource host handles it like any other exception of a resource type.
+    The resource host handles it like any other exception from a resource type.
     """
 
     @override
@@ -32,10 +32,10 @@ class WouldEndHost(Exception):
 
 
 async def call_type(call: Callable[[], Awaitable[Result]]) -> Result:
-    """Call a function of a resource type. Raise only exceptions that the resource host handles.
+    """Call a method of a resource type. Raise only exceptions that the resource host handles.
 
-    CancelledError is passed on only if the resource host has cancelled the call. A resource type can also raise it by
-    mistake, for example if it waits for a task that it has cancelled itself.
+    CancelledError is propagated only if the resource host canceled the call. A type can also raise it by mistake, for
+    example by awaiting a task that it has canceled itself.
     """
     try:
         return await call()
@@ -49,9 +49,9 @@ async def call_type(call: Callable[[], Awaitable[Result]]) -> Result:
 
 
 def readable(what: object) -> str:
-    """Return something that a resource type reports as text that can be sent and is not too long.
+    """Convert a value that a resource type reports into a serializable string of limited length.
 
-    For an exception without a text, return its name.
+    For an exception without a message, return its repr.
     """
     try:
         text = str(what) or (repr(what) if isinstance(what, BaseException) else "")
@@ -61,7 +61,7 @@ def readable(what: object) -> str:
 
 
 class Allowance:
-    """Allows a number of reports in each period. So a resource type that reports without end does not slow the node."""
+    """A fixed-window rate limiter. It keeps a resource type that floods the host with reports from slowing the node."""
 
     def __init__(self, reports: int, period_s: float) -> None:
         self._reports = reports
@@ -70,7 +70,7 @@ class Allowance:
         self._used = 0
 
     def take(self) -> bool:
-        """Return True if one more report is allowed now."""
+        """Count one report, and return True if it is within the limit."""
         now_s = boot_time_s()
         if now_s >= self._period_began_s + self._period_s:
             self._period_began_s, self._used = now_s, 0
@@ -79,5 +79,5 @@ class Allowance:
 
     @property
     def is_last(self) -> bool:
-        """True if no further report is allowed in this period."""
+        """True if the last report used up this period's limit."""
         return self._used == self._reports

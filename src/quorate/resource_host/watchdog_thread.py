@@ -1,19 +1,18 @@
-"""Run the watchdog thread, which ends the resource host if its event loop no longer works.
+"""The watchdog thread, which makes the resource host exit if its event loop hangs.
 
-The watchdog thread watches the lease page (design §2(a)), the running calls, and the event loop itself (behaviours 04
-§1.1). The thread checks them at the end of the lease, and at least every SLEEP_LIMIT_S seconds while a resource runs.
+The thread monitors the lease page (design §2(a)), the running calls, and the event loop itself (behaviours 04 §1.1). It
+checks them when the lease expires, and at least every `SLEEP_LIMIT_S` while a resource runs.
 
-At the end of the lease, the sentinel has a moment to freeze this process. After it, the thread orders the event loop to
-end all resources that were started under that lease. If a resource has not ended within the limit on the lease page,
-the thread ends the resource host. The kernel then also ends the programs of the resources.
+When the lease expires, the sentinel has a moment to freeze this process. After that, the thread tells the event loop to
+terminate all resources that were started under that lease. If one is still running after the timeout on the lease page,
+the thread exits the process. The kernel then kills the resources' programs too.
 
 This process can be frozen between any two steps. So it always reads the clock before the lease: an old time with a new
-lease ends nothing.
+lease terminates nothing.
 
-The thread also ends the resource host if a call into a resource type exceeds its time limit. The thread also ends the
-resource host if the event loop does not answer for as long as the shortest limit of the running calls. Before the end,
-the thread writes the stacks of all threads to standard error. The thread writes the name of the hanging call to a file
-beside the socket.
+The thread also exits the process if a call into a resource type times out, or if the event loop is unresponsive for the
+shortest timeout of the running calls. First it dumps the stacks of all threads to stderr, and writes the name of the
+hanging call to a file next to the socket.
 """
 
 from __future__ import annotations
@@ -35,23 +34,22 @@ from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_OVER
 from quorate.wire.lease_page import LeaseReader
 
 SLEEP_LIMIT_S: Final = 0.05
-"""The longest time, in seconds, between two checks of the watchdog thread.
+"""The maximum interval between two checks of the watchdog thread.
 
-The thread cannot sleep until the end of the lease, because the lease may be revoked earlier. A sleep also lasts longer
-if the machine is suspended.
-"""
+The thread cannot sleep until the lease expires, because the lease may be revoked earlier. A sleep also lasts longer
+if the machine is suspended."""
 
 IDLE_SLEEP_S: Final = 1.0
-"""The time between two checks while no resource runs, in seconds. Only the limits of calls must be checked then."""
+"""The interval between checks while no resource runs. Only call timeouts need checking then."""
 
 FREEZING_CHECK_S: Final = 0.001
 PING_INTERVAL_S: Final = 0.5
 
 
 class WatchdogThread:
-    """Ends the resource host if its event loop no longer works.
+    """Makes the resource host exit if its event loop hangs.
 
-    At the end of the lease, `on_lease_over` is called in the event loop with the ids of the resources that must end.
+    When the lease expires, `on_lease_over` is called in the event loop with the ids of the resources to terminate.
     `on_resumed` is called there after a suspension.
     """
 
@@ -72,12 +70,11 @@ class WatchdogThread:
         self._on_resumed = on_resumed
         self._suspended_s = 0.0
         self._started_under: dict[str, int] = {}
-        """The resources that must end when the lease is over, each with the incarnation under which it was started."""
+        """The resources to terminate when the lease expires, each with the incarnation under which it was started."""
         self.periodic_calls: list[Callable[[float, float], None]] = []
-        """Functions that the watchdog thread calls at each check, with the time and the seconds left of the lease.
+        """Callbacks that the watchdog thread runs at each check, with the current time and the remaining lease time.
 
-        These functions must be quick, because the thread checks nothing while they run.
-        """
+        They must be quick, because the thread checks nothing while they run."""
         self._lease_left_s = SLEEP_LIMIT_S
         self._expired: frozenset[str] = frozenset()
         self._expired_since_s = 0.0
@@ -108,16 +105,15 @@ class WatchdogThread:
         return True
 
     def add_resource(self, resource_id: str) -> None:
-        """Note that a resource starts now, so that it must end when the present lease is over."""
+        """Register a starting resource, which must be terminated when the current lease expires."""
         if resource_id not in self._started_under:
-            # Note the incarnation now, not at the next check of the thread. At that time, the lease may already belong
-            # to another incarnation.
+            # Record the incarnation now. By the thread's next check, the lease may belong to another incarnation.
             self._started_under[resource_id] = 0 if self._lease is None else self._lease.read().incarnation_hash
             if len(self._started_under) == 1:
                 self._woken.set()
 
     def remove_resource(self, resource_id: str) -> None:
-        """Note that all programs and addresses of a resource have ended."""
+        """Unregister a resource whose programs and addresses are all gone."""
         self._started_under.pop(resource_id, None)
 
     def _run(self) -> None:
@@ -129,15 +125,12 @@ class WatchdogThread:
             for periodic_call in self.periodic_calls:
                 periodic_call(now_s, self._lease_left_s)
             if self._started_under:
-                time.sleep(sleep_s)  # needs less processor time than a wait for an event
+                time.sleep(sleep_s)  # uses less CPU time than waiting for an event
             elif self._woken.wait(self.idle_sleep_s):
                 self._woken.clear()
 
     def check_lease(self, now_s: float) -> float:
-        """Check the lease, and return how many seconds the thread may sleep until the next check of the lease.
-
-        The watchdog thread calls this function at each check.
-        """
+        """Check the lease, and return how many seconds the thread may sleep until the next check."""
         if self._lease is None:
             return SLEEP_LIMIT_S
         lease = self._lease.read()
@@ -168,10 +161,7 @@ class WatchdogThread:
         return 0.005
 
     def find_hanging_call(self, now_s: float) -> RunningCall | None:
-        """Return the call that has exceeded its time limit or blocks the event loop; None if there is none.
-
-        The watchdog thread calls this function at each check.
-        """
+        """Return the call that has timed out or blocks the event loop, or None if there is none."""
         return self._calls.overdue(now_s) or self._check_loop(now_s)
 
     def _check_loop(self, now_s: float) -> RunningCall | None:
@@ -194,10 +184,10 @@ class WatchdogThread:
         try:
             self._loop.call_soon_threadsafe(call)
         except RuntimeError:
-            self._stops = True  # the loop is closed, because the host is ending
+            self._stops = True  # the loop is closed, because the host is exiting
 
     def _deadlock(self, hanging_call: RunningCall, now_s: float) -> None:
-        """Report which call hangs, then end the resource host."""
+        """Report which call hangs, then exit the resource host."""
         lasted_s = round(now_s - hanging_call.since_s, 3)
         named = {"resource_id": hanging_call.resource_id, "call": hanging_call.call, "lasted_s": lasted_s}
 
@@ -214,7 +204,7 @@ def _print_error(text: str) -> None:
 
 
 def _end(code: int, write_report: Callable[[], None]) -> None:
-    """End the resource host, even if `write_report` fails, for example because the disk is full."""
+    """Exit the resource host, even if `write_report` fails, for example because the disk is full."""
     try:
         write_report()
     finally:

@@ -1,9 +1,8 @@
-"""Finds resource types by name.
+"""Looks up resource types by name.
 
-The module of a resource type is loaded when the type is first needed. Therefore a resource host loads only the types
-that run in it. Names such as `systemd:nginx` and `ocf:heartbeat:nginx` are the types of one systemd unit and of one OCF
-agent. An agent can also run replicas: `ocf-replicated:heartbeat:redis`. All other types were written by others
-(`own_types`).
+A type's module is imported on first use, so a resource host loads only the types that it runs. `systemd:nginx` is the
+type of one systemd unit, and `ocf:heartbeat:nginx` that of one OCF agent. `ocf-replicated:heartbeat:redis` runs an
+agent as a promotable clone. Any other name is a custom type (`own_types`).
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ BUILT_IN: Final = {
     "postgresql": "quorate.resources.postgresql.resource:Postgresql",
     "redis": "quorate.resources.redis.resource:Redis",
 }
-"""The path of each built-in type's class, by the name of the type."""
+"""The import path of each built-in type's class, by type name."""
 
 _REFERENCE_NAMES: Final = {
     "cloud address": "cloud_address",
@@ -60,14 +59,14 @@ FAMILIES: Final = {
     "ocf:": "quorate.resources.ocf.agent:agent_type",
     AGENT_TYPES: "quorate.resources.ocf.replica:replicated_agent_type",
 }
-"""The path of a function that makes the type for a name, by the beginning of the name. It raises ValueError."""
+"""The import path of a type factory, by type name prefix. A factory raises ValueError."""
 
 OWN_TYPES: Final = "quorate.resources.loading.own_types:load_type"
-"""The path of the function that finds all other types. It raises ValueError."""
+"""The import path of the function that loads custom types. It raises ValueError."""
 
 
 class UnknownType(Exception):
-    """Raised if this node cannot use a type with this name. The text says why."""
+    """Raised if this node has no usable type with this name. The message says why."""
 
 
 def built_in_name(type_name: str) -> str:
@@ -77,10 +76,9 @@ def built_in_name(type_name: str) -> str:
 
 
 def find_type(type_name: str) -> type[ResourceType]:
-    """Return the class of a type, by its name, its WSFC name or its place. Raise UnknownType.
+    """Return the class of a type, given its name, its WSFC name or `module:Class`. Raise UnknownType.
 
-    The code of types that are not built in is loaded, too. So only resource hosts and the command line may call this
-    function with the name of such a type (`own_types`).
+    This also imports the code of custom types, so only resource hosts and the CLI may call it for them (`own_types`).
     """
     if name := built_in_name(type_name):
         built_in: type[ResourceType] = _object_at(BUILT_IN[name])
@@ -95,7 +93,7 @@ def find_type(type_name: str) -> type[ResourceType]:
 def find_manifest(type_name: str) -> Manifest:
     """Return the manifest of a type. Raise UnknownType.
 
-    Code that others have written is not loaded into this process. To read its manifest can take seconds.
+    The manifest of a custom type is read in a subprocess, which can take seconds.
     """
     if built_in_name(type_name) or _family(type_name):
         return find_type(type_name).manifest
@@ -113,12 +111,12 @@ def is_agent(type_name: str) -> bool:
 
 
 def is_read_by_program(type_name: str) -> bool:
-    """Return True if `find_manifest` may have to run a program for this type."""
+    """Return True if `find_manifest` may have to run a subprocess for this type."""
     return is_agent(type_name) or not (built_in_name(type_name) or _family(type_name))
 
 
 def _family(type_name: str) -> str:
-    """Return the path of the function for a name such as `systemd:nginx`, or an empty text for any other name."""
+    """Return the import path of the factory for a name such as `systemd:nginx`, or "" if there is none."""
     return next((path for beginning, path in FAMILIES.items() if type_name.startswith(beginning)), "")
 
 

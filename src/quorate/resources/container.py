@@ -1,9 +1,9 @@
 """The resource type Container, which runs a container with Podman.
 
-Podman runs in the sandbox of the resource, together with the container and its monitor (`conmon`). So the container
-cannot outlive the resource or the lease of its node. When a sandbox is killed, Podman does not notice it, and goes on
-reporting that the container runs. Therefore its records are never used to decide anything: a start replaces the
-container, and the resource is alive while a process runs in the sandbox.
+Podman runs in the resource's sandbox, together with the container and its monitor (`conmon`). So the container cannot
+outlive the resource or its node's lease. Podman does not notice when a sandbox is killed, and keeps reporting the
+container as running. Its state is therefore never trusted: a start replaces the container, and the resource is alive
+while a process runs in the sandbox.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 
 CALL_LIMIT_MS: Final = 60_000
 IMAGE_LIMIT_MS: Final = 600_000
-"""The longest time to import or download an image."""
+"""The timeout for loading or pulling an image."""
 OWN_OPTIONS: Final = frozenset(
     ("--name", "--restart", "--replace", "--rm", "--detach", "-d", "--pull", "--cgroups", "--log-driver", "--pod")
 )
-"""Options of `podman run` that this resource type sets itself, or that would start the container elsewhere or again."""
+"""Options of `podman run` that this type sets itself, or that would restart the container or run it elsewhere."""
 _ID: Final = re.compile(r"[0-9a-f]{64}")
 """The line in which Podman prints the id of a container."""
 
@@ -141,7 +141,7 @@ class Container(SandboxedService):
 
     @override
     async def prepare(self) -> None:
-        """Import or download the image, so that a takeover does not have to wait for it."""
+        """Load or pull the image in advance, so that a failover does not wait for it."""
         if self._sandbox is None:
             try:
                 await self._open_sandbox()
@@ -165,10 +165,10 @@ class Container(SandboxedService):
         except CannotLimit as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
         self._left_processes = True
-        await self.is_alive()  # the command may have ended at once
+        await self.is_alive()  # the command may have exited immediately
 
     async def _provide_image(self, settings: Settings) -> None:
-        """Import or download the image if this node does not have it. Raise CannotComeOnlineHere."""
+        """Load or pull the image if this node does not have it. Raise CannotComeOnlineHere."""
         has_image = ("image", "exists", settings.image)
         if (await self._podman(*has_image)).exit_code == 0:
             return
@@ -182,11 +182,11 @@ class Container(SandboxedService):
 
     async def _run(self, settings: Settings) -> None:
         secret = await self.context.secret("secret_environment")
-        # Podman reads secret values from its own environment, because every user can see its arguments.
+        # Pass secrets through Podman's environment, because every user can see its arguments.
         secrets = dict(str(entry).split("=", 1) for entry in secret) if isinstance(secret, list) else {}
         words = (
             *("podman", "run", "--detach", "--replace", "--name", self._name, "--pull", "never"),
-            # So the container keeps the limits of the resource, and prints to the cluster log.
+            # With these, the container inherits the resource's limits and writes to the cluster log.
             *("--cgroups", "disabled", "--log-driver", "passthrough", *_own_limits()),
             *("--network", settings.network, "--env", "QUORATE_*"),
             *(word for variable in (*settings.environment, *secrets) for word in ("--env", variable)),
@@ -208,17 +208,17 @@ class Container(SandboxedService):
         assert self._sandbox is not None
         end = await self._sandbox.call(program, limit_ms=CALL_LIMIT_MS)
         if end.exit_code != 0 and "conmon exited prematurely" in end.text:
-            # Podman 5 fails when it first notices that the former container was killed.
+            # Podman 5 fails once when it notices that the previous container was killed.
             end = await self._sandbox.call(program, limit_ms=CALL_LIMIT_MS)
         if end.exit_code != 0:
             raise ResourceFailed(f"the container did not start: {end.text}")
         for line in end.output.splitlines():
-            if not _ID.fullmatch(line):  # it is the first output of the container
+            if not _ID.fullmatch(line):  # early output of the container
                 self.context.log(line)
 
     @override
     async def offline(self) -> None:
-        """Send the stop signal of the image to the container, and kill it after the grace time."""
+        """Send the image's stop signal to the container, and kill it after the grace period."""
         if self._sandbox is not None:
             self._left_processes = False
             grace_s = self.read_settings(Settings).stop_grace_s
@@ -235,14 +235,14 @@ class Container(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True while a process runs in the sandbox. Raise ResourceFailed if the container has ended."""
+        """Return True while a process runs in the sandbox. Raise ResourceFailed if the container has exited."""
         if self._sandbox is None:
             return False
         if self._sandbox.running:
             return True
         try:
             end = await self._podman("inspect", "--format", "{{.State.ExitCode}}", self._name)
-        except CannotStart:  # somebody has killed the whole sandbox
+        except CannotStart:  # the whole sandbox was killed
             return False
         raise ResourceFailed(f"the container has ended with the exit code {end.text}")
 
@@ -254,9 +254,9 @@ class Container(SandboxedService):
 
 
 def _own_limits() -> Iterator[str]:
-    """Return options that give the container the limits of this process.
+    """Return `--ulimit` options that give the container the rlimits of this process.
 
-    By default, Podman raises these limits, which is not possible on every machine.
+    By default Podman raises these limits, which not every machine permits.
     """
     for name, number in (("nofile", resource.RLIMIT_NOFILE), ("nproc", resource.RLIMIT_NPROC)):
         soft, hard = resource.getrlimit(number)

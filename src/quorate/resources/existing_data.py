@@ -1,4 +1,4 @@
-"""What the replicated databases share about data that exist before their resource."""
+"""Shared helpers for replicated databases whose data directory exists before the resource does."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TAKE_OVER: Final = PropertyDefinition(
 
 
 async def require_no_server(key: ServerKey) -> None:
-    """Raise MissingForNow if a server uses the data. The service may stop it in a moment (decision 0298)."""
+    """Raise MissingForNow if a server is using the data. The daemon may stop it shortly (decision 0298)."""
     try:
         found = await DiskWork(f"the disk of {key.place}", SEARCH_LIMIT_S).run(lambda: find_server(key))
     except DiskNotResponding as problem:
@@ -30,14 +30,14 @@ async def require_no_server(key: ServerKey) -> None:
 
 
 def nothing_to_take_over(folder: str) -> CannotComeOnlineHere:
-    """Return the error of a resource that must take over data, although no node has any."""
+    """Return the error for a resource with `take_over` if no node has data."""
     return CannotComeOnlineHere(
         f"take_over is true, but no node has a database in {folder}; mount its disk, or correct data_folder"
     )
 
 
 def another_database(folder: str) -> CannotComeOnlineHere:
-    """Return the error of a replica that gets no copy, because the copy would replace another database."""
+    """Return the error for a replica whose rebuild would overwrite a different database."""
     return CannotComeOnlineHere(
         f"{folder} has another database than the primary, and this may be its only copy; check which of the two you "
         "need; to give this node a replica, rename the folder"

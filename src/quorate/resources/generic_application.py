@@ -1,9 +1,9 @@
 """The resource type Generic Application, which runs any program (behaviours 04 §9.3).
 
-The resource is online as soon as the program has begun to run, and alive while the program runs. If the program ends by
-itself, the resource fails at once, with any exit code. `offline` sends the stop signal to the program and all processes
-that it started. After the grace time, `offline` kills the processes that still run. The resource host reports the end
-of the program, so no quick health checks are needed.
+The resource is online as soon as the program has started, and alive while it runs. If the program exits on its own,
+with any exit code, the resource fails immediately. `offline` sends the stop signal to the program and all its
+descendants, and kills the survivors after the grace period. The resource host reports the program's exit, so no
+looks-alive checks are needed.
 """
 
 from __future__ import annotations
@@ -37,8 +37,7 @@ from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 
 PID_FILE_BYTES: Final = 32
-"""The number of bytes that are read from a PID file. The number of the process comes first in the file, and some
-programs write more after it."""
+"""How many bytes to read from a PID file. The PID comes first; some programs write more after it."""
 
 MANIFEST: Final = Manifest(
     name="generic_application",
@@ -178,7 +177,7 @@ class GenericApplication(ResourceType):
 
     @override
     async def open(self) -> None:
-        """Prepare this instance for reading the PID file."""
+        """Set up the reader for the PID file."""
         self._pid_file = SmallFile("pid_file")
 
     @override
@@ -192,7 +191,7 @@ class GenericApplication(ResourceType):
 
     @override
     async def end_found(self) -> None:
-        """Ask the process in the PID file to stop, and kill it after the grace time."""
+        """Send the stop signal to the process in the PID file, and kill it after the grace period."""
         settings, found = self.read_settings(Settings), await self._find()
         if found is not None:
             await found.end(signal.Signals[settings.stop_signal], settings.stop_grace_ms / 1000)
@@ -210,7 +209,7 @@ class GenericApplication(ResourceType):
 
     @override
     async def online(self) -> None:
-        """Start the program. Return when the program has begun to run, or when it is ready."""
+        """Start the program. Return once it runs, or, with `wait_for_ready`, once it is ready."""
         await self.terminate()
         settings = self.read_settings(Settings)
         self._stopping, self._limits_reached = False, ""
@@ -241,9 +240,9 @@ class GenericApplication(ResourceType):
 
     @override
     async def offline(self) -> None:
-        """Ask the program to stop, and kill it after the grace time.
+        """Send the stop signal to the program, and kill it after the grace period.
 
-        A program that has asked the cluster to announce its stop first gets time to finish its work.
+        A program that has subscribed to the stop notification first gets time to finish its work.
         """
         program = self._program
         if program is None:
@@ -259,7 +258,7 @@ class GenericApplication(ResourceType):
         self._program = None
 
     async def _wait_while_running(self, program: RunningProgram, work: Coroutine[object, object, None]) -> None:
-        """Wait for `work`, or for the end of the program if that comes first."""
+        """Wait until `work` completes or the program exits, whichever comes first."""
         await first_of(work, program.wait())
 
     @override

@@ -1,10 +1,10 @@
-"""The resource type Generic Script, which runs a service through its own script.
+"""The resource type Generic Script, which runs a service through an LSB-style init script.
 
-The script is called with `start`, `stop` or `status`, as an init script of the LSB. All calls are made in one sandbox.
-So `start` can leave a daemon behind, `status` and `stop` find it, and nothing of the service can outlive the resource.
+The script is called with `start`, `stop` or `status`, always in the same sandbox. So `start` can leave a daemon
+running, `status` and `stop` find it, and nothing can outlive the resource.
 
-If a sandbox is killed, the files of the service may still say that it runs. Therefore the script is called with `stop`
-before `start`, unless the last call of this instance was a `stop` that succeeded.
+After a sandbox is killed, stale files may still say that the service runs. So `stop` is called before `start`, unless
+this instance's last call was a successful `stop`.
 """
 
 from __future__ import annotations
@@ -124,7 +124,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def offline(self) -> None:
-        """Call the script with `stop`, and kill the processes that it leaves behind."""
+        """Call the script with `stop`, and kill any remaining processes."""
         if self._sandbox is None:
             return
         self._left_processes = False
@@ -133,7 +133,7 @@ class GenericScript(SandboxedService):
         except CannotStart as problem:
             if self._sandbox.running:
                 raise ResourceFailed(str(problem)) from problem
-            await self.terminate()  # somebody has killed the whole sandbox
+            await self.terminate()  # the whole sandbox was killed
             return
         if stop.exit_code != 0:
             raise ResourceFailed(_failure("stop", stop))
@@ -142,7 +142,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the script, called with `status`, says that the service runs. Raise ResourceFailed if not."""
+        """Return True if `status` reports that the service is running. Raise ResourceFailed if it does not."""
         if self._sandbox is None:
             return False
         try:
@@ -156,7 +156,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes. Only the script can stop a daemon that somebody has restarted outside the sandbox."""
+        """Kill all processes. If the daemon was restarted outside the sandbox, call `stop` first: nothing else can."""
         if self._sandbox is not None and self._daemons.outside:
             self._daemons.outside = ""
             with contextlib.suppress(FacilityError):  # the next start calls `stop`, too
@@ -181,6 +181,6 @@ class GenericScript(SandboxedService):
 
 
 def _failure(action: str, end: CallEnd) -> str:
-    """Return a sentence about a call that failed, with the last line of its output."""
+    """Describe a failed call, including the last line of its output."""
     last = end.output.strip().rpartition("\n")[2]
     return f"the script {end.words} when it was called with {action}" + (f": {last}" if last else "")

@@ -1,11 +1,11 @@
-"""The resource type IP Address: a service address that moves with its group (behaviours 04 §9.3).
+"""The resource type IP Address: a virtual IP that moves with its group (behaviours 04 §9.3).
 
-`online` protects, probes, adds and announces the address, in this order. The address guard protects the address before
-the interface has it, so that the address never answers without a lease.
+`online` protects, probes, adds and announces the address, in this order. The address guard covers the address before it
+is on the interface, so it never responds without a lease.
 
-`prepare` starts an early probe while the cluster still waits for proof about the former owner. If no machine answered
-the early probe and its result is recent, `online` uses this result, which makes the takeover shorter. If a machine
-answered the early probe, this machine may have been the former owner. Therefore `online` repeats the probe.
+`prepare` starts an early probe while the cluster still waits for proof about the previous owner. If nothing responded
+and the result is recent, `online` reuses it, which shortens the failover. If a machine responded, it may have been the
+previous owner, so `online` probes again.
 
 A routed address is on the loopback interface, and is neither probed nor announced (decision 0256).
 """
@@ -37,7 +37,7 @@ from quorate.sdk.resource_type import (
 )
 
 LONGEST_CHECK_MS: Final = 300
-"""The longest time to ask the network for the address before the resource is created."""
+"""The maximum duration of the duplicate address probe in `check_node`."""
 ONLY_ARP: Final = ("way", ("arp",))
 
 MANIFEST: Final = Manifest(
@@ -134,11 +134,11 @@ class Settings(msgspec.Struct, frozen=True):
 
     @property
     def probes(self) -> bool:
-        """Return True if the network is asked for the address. Some clouds would answer for every address."""
+        """Return True if the address is probed for duplicates. Some clouds would respond for every address."""
         return self.way == "arp" and self.probe_limit_ms > 0
 
     def prefix_bits(self) -> int:
-        """Return the prefix length, which is given directly or by the subnet mask. Return 0 if neither is given."""
+        """Return the prefix length, set directly or by the subnet mask, or 0 if neither is set."""
         if self.way == "routed":
             return ipaddress.ip_address(self.address).max_prefixlen
         if self.prefix_length or not self.subnet_mask:
@@ -147,19 +147,18 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 class IpAddress(ResourceType):
-    """A resource that consists of one service address."""
+    """A resource that consists of one virtual IP."""
 
     manifest: ClassVar[Manifest] = MANIFEST
     _address: ServiceAddress | None = None
     _early_probe: asyncio.Task[tuple[str | None, float]] | None = None
     _unverified: bool = False
-    """True if a machine answered the early probe, or if the probe had not ended. The former owner may still have had
-    the address at that time."""
+    """True if the early probe got a response or did not finish. The previous owner may still have had the address."""
     _verification: asyncio.Task[None] | None = None
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has a network interface for the address, and if no machine uses the address."""
+        """Check that this node has a network interface for the address, and that the address is not in use."""
         settings = self.read_settings(Settings)
         bits = settings.prefix_bits()
         words = f"there is a working network interface for {settings.address}{f'/{bits}' if bits else ''}"
@@ -188,7 +187,7 @@ class IpAddress(ResourceType):
 
     @override
     async def prepare(self) -> None:
-        """Start in the background to ask the network which machine has the address."""
+        """Start the duplicate address probe in the background."""
         settings = self.read_settings(Settings)
         begun = self._early_probe is not None and not self._early_probe.done()
         if self._address is None and not begun and settings.probes:
@@ -197,7 +196,7 @@ class IpAddress(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Return a description if the interface already has the address, because it was left over or added by hand."""
+        """Return a description if the address is already on the interface, left over or added by hand."""
         try:
             address = self._find_interface(self.read_settings(Settings))
         except ResourceProblem:
@@ -274,7 +273,7 @@ class IpAddress(ResourceType):
 
     @override
     async def control(self, verb: str, body: Json) -> Json:
-        """Handle `announce`, which announces the address to the neighbours again."""
+        """Handle the verb `announce`, which announces the address to the neighbors again."""
         del body
         if verb != "announce":
             raise UnknownVerb(verb)
@@ -301,18 +300,18 @@ class IpAddress(ResourceType):
         return found
 
     async def _probe(self, address: ServiceAddress, limit_ms: int) -> tuple[str | None, float]:
-        """Return the hardware address of the machine that has the address, and the time of this result."""
+        """Return the MAC address of the machine that has the address, and the time of the result."""
         owner = await self.context.addresses.probe(address, limit_ms)
         return owner, asyncio.get_running_loop().time()
 
     async def _owner(self, address: ServiceAddress, settings: Settings) -> str | None:
-        """Return the hardware address of another machine that has the address now, or None if none is known."""
+        """Return the MAC address of another machine that has the address now, or None if none is known."""
         if not settings.probes:
             self._unverified = False
             return None
         early, self._early_probe = self._early_probe, None
         if early is not None and not early.done():
-            early.cancel()  # the takeover was faster than the probe: the former owner had the address until now
+            early.cancel()  # the failover beat the probe: the previous owner had the address until now
             self._unverified = True
             return None
         if early is not None:
@@ -322,19 +321,16 @@ class IpAddress(ResourceType):
                 owner, found_s = "unknown", 0.0
             age_s = asyncio.get_running_loop().time() - found_s
             if age_s * 1000 <= settings.probe_fresh_ms:
-                # The machine that answered the early probe should have removed the address by now. A second probe
-                # before the address is added would delay the clients. Therefore the second probe is made while the
-                # clients are served. If a machine answers the second probe, the resource fails.
+                # The machine that responded to the early probe should have removed the address by now. Probing again
+                # before adding the address would delay clients, so the second probe runs while they are served. If it
+                # gets a response, the resource fails.
                 self._unverified = owner is not None
                 return None
         self._unverified = False
         return (await self._probe(address, settings.probe_limit_ms))[0]
 
     async def _verify(self, address: ServiceAddress, limit_ms: int) -> None:
-        """Probe again while this node uses the address.
-
-        If another machine answers now, it has not removed the address, and the resource fails.
-        """
+        """Probe again while this node uses the address, and report a failure if another machine responds."""
         owner, _ = await self._probe(address, limit_ms)
         if owner is not None and self._address == address:
             self.context.report_failure("general", f"{address.address} is also in use on this network by {owner}")

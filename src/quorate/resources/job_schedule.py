@@ -1,7 +1,7 @@
-"""Decide when a Scheduled Job runs next. Time zones and the form of schedules are those of Debian's cron.
+"""Compute the next run of a Scheduled Job. Schedule syntax and time zone handling follow Debian's cron.
 
-The record of the runs says what is done, and not the clock. So a scheduled time runs once, however often a clock shows
-it: at the end of summer time, after the clock was set back, or on a node in another time zone (decision 0216).
+The run history, not the clock, determines what has run. So a scheduled time runs once even if the clock shows it twice:
+at the end of DST, after the clock is set back, or on a node in another time zone (decision 0216).
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.job_runs import MAX_RUNS, JobRuns, RunCause
 
 LATE_AFTER_S: Final = 5.0
-"""A run that begins later than this after its scheduled time is shown as late."""
+"""A run that starts more than this long after its scheduled time is shown as late."""
 MOST_ATTEMPTS: Final = 3
-"""How often one scheduled run begins at most. A job that ends its node each time must not do this for ever."""
+"""The maximum number of starts for one scheduled run. A job that crashes its node must not be retried forever."""
 NODE_ZONE: Final = Path("/etc/localtime")
 
 WORDS: Final = {
@@ -33,12 +33,12 @@ WORDS: Final = {
     "@yearly": "0 0 1 1 *",
     "@annually": "0 0 1 1 *",
 }
-"""The words that a crontab can have instead of the five fields. `@reboot` names no time."""
+"""The crontab macros that replace the five fields. `@reboot` is omitted because it names no time."""
 _RIGHT_FORM: Final = "Give minute, hour, day of the month, month and day of the week, such as '30 2 * * *', or @daily"
 
 
 class NextRun(LocalValue):
-    """The next run of a job: its scheduled time, when it may begin, and why. All times are wall times in seconds."""
+    """The next run of a job: its scheduled time, earliest start and cause. Times are wall-clock seconds."""
 
     due_s: float
     begin_s: float
@@ -48,7 +48,7 @@ class NextRun(LocalValue):
 
 
 def schedule_problem(schedule: str, time_zone: str) -> str:
-    """Return why a schedule or time zone cannot be used, or "" if both are right."""
+    """Return why a schedule or time zone is invalid, or "" if both are valid."""
     try:
         next(_times(_fields(schedule), read_zone(time_zone), 0.0))
     except CronSimError as problem:
@@ -72,17 +72,17 @@ def read_zone(name: str) -> tzinfo:
 
 
 def closed_until_s(known: JobRuns) -> float:
-    """Return the wall time up to which no run begins, because the record cannot tell any more if it has begun."""
+    """Return the wall-clock time up to which no run may start, because the run history no longer covers it."""
     return max(known.since_s, min(run.due_s for run in known.runs) if len(known.runs) >= MAX_RUNS else 0.0)
 
 
 def next_run(
     schedule: str, zone: tzinfo, known: JobRuns, now_s: float, *, repeats: bool, late_limit_s: float
 ) -> NextRun | None:
-    """Return the next run of a job that does not run now, or None if the schedule never comes again.
+    """Return the next run of an idle job, or None if the schedule never fires again.
 
-    An interrupted run is repeated only if `repeats` is True. A run that no node could begin in time begins late, but
-    not more than `late_limit_s` after its scheduled time.
+    An interrupted run is repeated only if `repeats` is True. A missed run starts late, but at most `late_limit_s` after
+    its scheduled time.
     """
     last = known.runs[-1] if known.runs else None
     if last is not None and repeats and not last.result:
@@ -93,7 +93,7 @@ def next_run(
     closed_s, has_fixed_hours = closed_until_s(known), not schedule.split()[-4].startswith("*")
 
     def run_at(due_s: float) -> NextRun | None:
-        """Return the run for a scheduled time, or None if it may not begin."""
+        """Return the run for a scheduled time, or None if it must not start."""
         local = f"{datetime.fromtimestamp(due_s, zone):%Y-%m-%d %H:%M:%S}" if has_fixed_hours else ""
         has_begun = any(run.due_s == due_s or (local and run.local_time == local) for run in known.runs)
         if has_begun or due_s <= closed_s or now_s - due_s > max(late_limit_s, LATE_AFTER_S):
@@ -102,7 +102,7 @@ def next_run(
 
     missed_s, following = next(_times(schedule, zone, math.floor(now_s) + 0.5, reverse=True), 0.0), None
     for due_s in _times(schedule, zone, max(now_s, closed_s)):
-        if due_s <= now_s:  # in an hour that is repeated, a later time of day can be over already
+        if due_s <= now_s:  # in the repeated hour at the end of DST, a later local time may have passed
             missed_s = max(missed_s, due_s)
         elif (following := run_at(due_s)) is not None:
             break
@@ -110,7 +110,7 @@ def next_run(
 
 
 def last_time_s(schedule: str, now_s: float) -> float:
-    """Return the newest scheduled time that has come, in the time zone of this node."""
+    """Return the most recent scheduled time up to now, in this node's time zone."""
     return next(_times(_fields(schedule), read_zone(""), math.floor(now_s) + 0.5, reverse=True), 0.0)
 
 
@@ -119,5 +119,5 @@ def _fields(schedule: str) -> str:
 
 
 def _times(schedule: str, zone: tzinfo, from_s: float, *, reverse: bool = False) -> Iterator[float]:
-    """Yield the scheduled times after the time of day `from_s`, or before it in reverse order."""
+    """Yield the scheduled times after the wall-clock time `from_s`, or, with `reverse`, those before it."""
     return (found.timestamp() for found in CronSim(schedule, datetime.fromtimestamp(from_s, zone), reverse=reverse))

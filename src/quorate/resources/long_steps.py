@@ -1,4 +1,4 @@
-"""Wait for a long step of a start or stop."""
+"""Wait for a long-running step of a start or stop, and report progress meanwhile."""
 
 from __future__ import annotations
 
@@ -11,25 +11,25 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context
 
 PROGRESS_INTERVAL_S: Final = 5.0
-"""The time between two progress reports, in seconds. This time is far below any sensible pending timeout."""
+"""The interval between progress reports, far below any sensible pending timeout."""
 
 T = TypeVar("T")
 _STEPS: Final = itertools.count(1)
 
 
 def report_waiting(context: Context, detail: str) -> None:
-    """Report progress that counts even if `detail` is the same as before. The caller must limit its wait itself."""
+    """Report progress that counts even if `detail` is unchanged. The caller must enforce its own timeout."""
     context.report_progress(detail, next(_STEPS))
 
 
 async def within(limit_s: float, step: Coroutine[Any, Any, T]) -> T:
-    """Return the result of a step. Raises TimeoutError after the limit, when the step has been cancelled."""
+    """Await `step` and return its result. On timeout, cancel it and raise TimeoutError."""
     async with asyncio.timeout(limit_s):
         return await step
 
 
 async def wait_with_progress(context: Context, detail: str, step: Coroutine[Any, Any, T]) -> T:
-    """Return the result of a step. Report `detail` now and then, so that the pending timeout does not end the step."""
+    """Await `step` and return its result. Report `detail` periodically, so that the pending timeout does not expire."""
     task = start_task(step, "long step", raises=Exception)
     try:
         while not (await asyncio.wait({task}, timeout=PROGRESS_INTERVAL_S))[0]:

@@ -1,13 +1,13 @@
 """The resource type Network Name: a DNS record with the address of the group (behaviours 04 §9.3).
 
-`online` returns at once. The record is updated in the background by `nsupdate` (RFC 2136, signed with TSIG). A failed
-update is reported as an embedded failure and repeated. It never stops the resource, because clients can use the old
+`online` returns immediately, and `nsupdate` updates the record in the background (RFC 2136, signed with TSIG). A failed
+update is reported as an embedded failure and retried. It never stops the resource, because clients can use the old
 record or the address.
 
-If a property is changed, the new value is used within a few seconds, without a restart.
+Property changes take effect within a few seconds, without a restart.
 
-`offline` leaves the record as it is, because the next owner of the group has the same address, or updates the record.
-Only `deleted` removes the record.
+`offline` leaves the record in place, because the next owner has the same address or updates the record. Only `deleted`
+removes it.
 """
 
 from __future__ import annotations
@@ -30,17 +30,17 @@ from quorate.sdk.facilities import FacilityError, Program, Sandbox
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
 FIRST_PAUSE_S: Final = 1.0
-"""Seconds until a failed update is repeated. Each further pause is twice as long."""
+"""The initial delay before a failed update is retried. It doubles after each failure."""
 LONGEST_PAUSE_S: Final = 300.0
 REPEAT_S: Final = 600.0
-"""Seconds until a successful update is repeated, because somebody may have changed the record."""
+"""The interval at which a successful update is repeated, in case the record was changed externally."""
 UPDATE_LIMIT_S: Final = 15
 """Seconds that `nsupdate` waits for the DNS server."""
 CALL_LIMIT_MS: Final = 20_000
 
 SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=UPDATE_LIMIT_S)
 PROGRAM_MISSING: Final = 127
-"""The exit code of a shell that does not find a program."""
+"""The shell's exit code for "command not found"."""
 
 _property: Final = partial(PropertyDefinition, takes_effect=TakesEffect.AT_ONCE)
 
@@ -163,23 +163,23 @@ class NetworkName(ResourceType):
     manifest: ClassVar[Manifest] = MANIFEST
     _updates: asyncio.Task[None] | None = None
     _published: Settings | None = None
-    """The settings with which the record is updated."""
+    """The settings that are being published."""
     _sandbox: Sandbox | None = None
-    """The sandbox in which `nsupdate` runs at the moment."""
+    """The sandbox in which `nsupdate` is currently running."""
 
     @override
     async def online(self) -> None:
-        """Start to update the record in the background."""
+        """Start updating the record in the background."""
         await self._publish(self._wanted())
 
     @override
     async def offline(self) -> None:
-        """End a running update, and leave the record as it is."""
+        """Cancel any running update, and leave the record in place."""
         await self.terminate()
 
     @override
     async def terminate(self) -> None:
-        """End a running update, and leave the record as it is."""
+        """Cancel any running update, and leave the record in place."""
         if self._updates is not None:
             self._updates.cancel()
             await asyncio.wait({self._updates})
@@ -193,26 +193,26 @@ class NetworkName(ResourceType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True while the resource is online. A failure of DNS is reported in another way.
+        """Return True while the resource is online. DNS failures are reported as embedded failures instead.
 
-        If the properties have changed, or another of the addresses is online, begin to publish that.
+        If the properties have changed, or another of the addresses is online, start publishing the change.
         """
         if self._updates is not None and (wanted := self._wanted()) != self._published:
             await self._publish(wanted)
         return self._updates is not None
 
     def _wanted(self) -> Settings:
-        """Return the settings, with the address that the name must get on this node as `address`."""
+        """Return the settings, with `address` set to the one that the name should resolve to on this node."""
         settings = self.read_settings(Settings)
         every = [settings.address, *settings.other_addresses]
-        # An address can be missing for a moment. Meanwhile, the name must not lead to another subnet.
+        # An address can be missing briefly. The name must not switch to another subnet meanwhile.
         last = [self._published.address] if self._published is not None and self._published.address in every else []
         here = [address for address in every if len(every) == 1 or self.context.addresses.is_on_node(address)]
         chosen = (here or last or every)[0]
         return replace(settings, address=chosen, other_addresses=[one for one in every if one != chosen])
 
     async def _publish(self, settings: Settings) -> None:
-        """Start to update the record in the background."""
+        """Start updating the record in the background."""
         former = self._published if self._published is not None and self._published.name != settings.name else None
         await self.terminate()
         self._published = settings
@@ -225,9 +225,9 @@ class NetworkName(ResourceType):
             self.context.log(f"the DNS record {settings.name} was not deleted: {problem}", level="warning")
 
     async def _keep_updated(self, settings: Settings, former: Settings | None) -> None:
-        """Update the record again and again, and report if that fails.
+        """Update the record periodically, and report failures.
 
-        `former` are the settings with the former name, whose record is deleted first. None if there is none.
+        If the name has changed, `former` holds the previous settings, whose record is deleted first.
         """
         if former is not None:
             await self._delete(former)
@@ -249,7 +249,7 @@ class NetworkName(ResourceType):
                 pause_s = FIRST_PAUSE_S
 
     async def _send(self, settings: Settings, *changes: str) -> str:
-        """Send one update to the DNS server. Return why it failed, or "" if the server has accepted it."""
+        """Send one update to the DNS server. Return why it failed, or "" if the server accepted it."""
         zone = (f"zone {settings.zone}",) if settings.zone else ()
         commands = "\n".join((f"server {settings.server} {settings.port}", *zone, *changes, "send"))
         try:

@@ -1,7 +1,7 @@
-"""Notice that somebody has restarted the daemon of a script or an agent outside its sandbox (decision 0298).
+"""Detect that the daemon of a script or agent was restarted outside its sandbox (decision 0298).
 
-The script then says that the service runs, but the lease would not stop it. An empty sandbox alone proves nothing,
-because some services leave only a helper that exits later.
+The script then reports the service as running, but lease expiry would not stop it. An empty sandbox alone proves
+nothing, because some services leave only a helper that exits later.
 """
 
 from __future__ import annotations
@@ -21,28 +21,28 @@ from quorate.sdk.resource_type import ResourceFailed
 
 TOOLS: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
 LOOKS: Final = 3
-"""So many checks note the daemons. A wrapper can execute the real program after the start has returned."""
+"""The number of initial checks that record the daemons. A wrapper can exec the real program after the start returns."""
 OVERLAP_S: Final = 5.0
-"""A new daemon can start so long before the previous one exits."""
+"""How long before the previous daemon's exit its replacement can have started."""
 
 
 class OwnDaemons:
-    """Knows the users, executables and command lines of the daemons in one sandbox."""
+    """Tracks the users, executables and command lines of the daemons in one sandbox."""
 
     def __init__(self) -> None:
         self.outside = ""
-        """The daemon that has replaced them; empty if none has."""
+        """A description of the daemon that replaced them outside the sandbox, or ""."""
         self._known = set[tuple[tuple[int, str], tuple[str, ...]]]()
         self._looks = 0
         self._exited_s: float | None = None
 
     def note_exit(self) -> None:
-        """Note that the sandbox is empty."""
+        """Record that the sandbox has become empty."""
         if self._known and self._exited_s is None:
             self._exited_s = boot_time_s()
 
     async def check(self, sandbox: Sandbox) -> None:
-        """Raise ResourceFailed if the daemon runs outside. Call this after the script has found its service."""
+        """Raise ResourceFailed if the daemon runs outside the sandbox. Call this after a successful status check."""
         if self._exited_s is not None or (sandbox.running and self._looks < LOOKS):
             await in_thread(self._look, sandbox)
         if self.outside:
@@ -73,9 +73,9 @@ def _kind(process: Process) -> tuple[int, str] | None:
 
 
 def _command(process: Process) -> tuple[str, ...]:
-    """Return the command line of a program that many unrelated processes run, such as sh or python.
+    """Return the command line of a process that runs a generic program, such as sh or python.
 
-    Return nothing for others: a daemon stays the same with other arguments, as after `haproxy -sf`.
+    Return () for others: a daemon is still the same one with different arguments, as after `haproxy -sf`.
     """
     with contextlib.suppress(OSError):
         if INTERPRETER.fullmatch(name := process.executable()) or name in {*WRAPPERS, *TOOLS}:

@@ -1,4 +1,4 @@
-"""Say how to install a missing package on the distribution of this node."""
+"""Installation hints for missing packages, for this node's distribution."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ON_RHEL: Final = {
 
 
 def install_step(*packages: str, system: Mapping[str, str] | None = None) -> str:
-    """Return how to install packages, which are named as on Debian. `system` replaces the content of os-release(5)."""
+    """Return the command that installs packages, given their Debian names. `system` overrides os-release(5)."""
     try:
         system = platform.freedesktop_os_release() if system is None else system
     except OSError:

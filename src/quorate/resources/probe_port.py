@@ -1,7 +1,7 @@
 """The resource type Probe Port: a TCP port that tells a load balancer which node has the service (decision 0256).
 
-A program of its own listens, because the kernel also accepts connections for a process that stands still. Only the end
-of the process closes the port. For the same reason, the resource cannot be suspended.
+A dedicated process listens, because the kernel accepts connections even for a stalled process. Only its exit closes the
+port. For the same reason, the resource cannot be suspended.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class ProbePort(SandboxedService):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check that no other program has the port. The load balancer would take its answers for ours."""
+        """Check that no other program uses the port. The load balancer would mistake its responses for ours."""
         return (await self._ports().node_check(),)
 
     def _ports(self) -> ServerPorts:
@@ -74,7 +74,7 @@ class ProbePort(SandboxedService):
 
     @override
     async def offline(self) -> None:
-        """End the program, which closes the port."""
+        """Kill the program, which closes the port."""
         await self.terminate()
 
     @override

@@ -1,7 +1,7 @@
-"""The program of a Probe Port. It accepts TCP connections, and answers everything with the HTTP status 200.
+"""The server of a Probe Port. It accepts TCP connections, and responds to everything with HTTP status 200.
 
-It gets the port as its argument. If it can listen, it goes on in the background, and the first process exits with 0.
-It runs as a file and loads only a few standard modules, so that it starts quickly and needs little memory.
+Its argument is the port. Once it is listening, it daemonizes, and the parent exits with 0. It runs as a script and
+imports only a few standard modules, so that it starts quickly and needs little memory.
 """
 
 from __future__ import annotations
@@ -14,19 +14,19 @@ import sys
 
 ANSWER = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 MOST_CONNECTIONS = 500
-"""A further connection ends the oldest one. So clients that send nothing cannot keep a load balancer out."""
+"""Beyond this, the oldest connection is closed, so idle clients cannot lock out a load balancer."""
 NOBODY = 65_534
 
 
 def listen(port: int) -> socket.socket:
-    """Listen at all IPv4 addresses, and at all IPv6 addresses if the machine has IPv6. Raise OSError."""
+    """Listen on all IPv4 addresses, and on all IPv6 addresses if the machine has IPv6. Raise OSError."""
     has_ipv6 = socket.has_dualstack_ipv6()
     family = socket.AF_INET6 if has_ipv6 else socket.AF_INET
     return socket.create_server(("", port), family=family, backlog=MOST_CONNECTIONS, dualstack_ipv6=has_ipv6)
 
 
 def serve(listener: socket.socket) -> None:
-    """Answer probes for ever. A connection stays until the client closes it, because an earlier end can be a reset."""
+    """Respond to probes forever. The client closes the connection, because closing it first can cause a TCP reset."""
     selector, is_answered = selectors.DefaultSelector(), dict[socket.socket, bool]()
 
     def close(connection: socket.socket) -> None:
@@ -64,7 +64,7 @@ def serve(listener: socket.socket) -> None:
 
 
 def main() -> None:
-    """Listen, give up the rights of root, and serve in the background."""
+    """Listen, drop root privileges, and serve in the background."""
     try:
         listener = listen(int(sys.argv[1]))
     except OSError as problem:

@@ -1,4 +1,4 @@
-"""Check if a node has a program and its user, before somebody creates the resource that runs the program."""
+"""Preflight checks that a node has a program and its user, before the resource is created."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from quorate.model.resources.node_check import NodeCheck
 
 
 def check_program(name: str, program: str, user: str, folder: str = "/") -> tuple[NodeCheck, ...]:
-    """Return the checks for a program, and for the user that runs it.
+    """Return the checks for a program and for the user that runs it.
 
-    `name` is the name of the property that names the program. `folder` is the folder in which the program starts.
+    `name` is the property that names the program. `folder` is the program's working directory.
     """
     path = Path(folder, program) if "/" in program else Path(shutil.which(program) or f"/nowhere/{program}")
     is_unusable = path.exists() and not (path.is_file() and os.access(path, os.X_OK))

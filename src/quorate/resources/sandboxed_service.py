@@ -1,7 +1,7 @@
-"""The base of resource types that run a service in a sandbox and call a program to start, stop and check it.
+"""The base class of resource types that run a service in a sandbox, and call a program to start, stop and check it.
 
-All calls are made in the same sandbox. So `start` can leave a daemon behind, later calls find it, and nothing of the
-service can outlive the resource.
+All calls run in the same sandbox. So `start` can leave a daemon running, later calls find it, and nothing can outlive
+the resource.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ class SandboxedService(ResourceType):
     """A resource whose processes are all in one sandbox."""
 
     sees_machine: ClassVar[bool] = False
-    """True if the programs must see the processes of the machine, and write pid files that others can use."""
+    """True if the programs must see the host's processes, and write PID files that are valid on the host."""
     _sandbox: Sandbox | None = None
     _left_processes = False
-    """True if `start` has left processes behind. Some services consist only of settings of the kernel."""
+    """True if `start` has left processes running. Some services consist only of kernel settings."""
 
     async def _open_sandbox(self) -> None:
         self._daemons = OwnDaemons()
@@ -32,7 +32,7 @@ class SandboxedService(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes of the service, and of the program that starts and stops it."""
+        """Kill all processes of the service, and of the program that controls it."""
         self._left_processes = False
         if self._sandbox is not None:
             await self._sandbox.kill()

@@ -1,11 +1,11 @@
-"""The resource type Scheduled Job: a program that runs at certain times, on the owner of the group.
+"""The resource type Scheduled Job: a program that runs on a cron schedule, on the owner of the group.
 
-Each run is recorded in the cluster database before its program starts. Only the owner of the group can write this
-record. So a run that one node has begun is never begun by another node, unless the administrator wants it to be
-repeated after a failure.
+Each run is recorded in the cluster database before its program starts, and only the group's owner can write that
+record. So a run that one node has started is never started by another, unless the administrator has chosen to repeat it
+after a failure.
 
-The resource is online while it waits for the next run. A run that fails is reported as an embedded failure until the
-next run succeeds.
+The resource is online while it waits for the next run. A failed run is reported as an embedded failure until the next
+run succeeds.
 """
 
 from __future__ import annotations
@@ -34,11 +34,11 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceType
 from quorate.sdk.stored_values import NotStored
 
 LONGEST_SLEEP_S: Final = 30.0
-"""The clock of the machine can be corrected, so the job looks at it at least this often."""
+"""The system clock can be stepped, so the job rechecks it at least this often."""
 BEHIND_S: Final = 300.0
-"""If the clock is so many seconds behind the whole record of the runs, the job says why it does not run."""
+"""If the clock is this far behind the start of the run history, the job reports why it does not run."""
 RETRY_S: Final = 2.0
-"""The pause before the database is asked again."""
+"""The delay before a request to the cluster database is retried."""
 
 MANIFEST: Final = Manifest(
     name="scheduled_job",
@@ -133,23 +133,23 @@ class ScheduledJob(ResourceType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has the program and its user."""
+        """Check that this node has the program and its user."""
         settings = self.read_settings(Settings)
         return check_program("command_line", shlex.split(settings.command_line)[0], settings.user)
 
     @override
     async def online(self) -> None:
-        """Begin to wait for the next run."""
+        """Start the scheduler task."""
         await self.terminate()
         settings = self.read_settings(Settings)
         if problem := schedule_problem(settings.schedule, settings.time_zone):
             raise CannotComeOnlineAnywhere(problem)
         self._stopping = False
-        self._plan = start_task(self._follow_schedule(settings), "schedule")  # `is_alive` notices its end
+        self._plan = start_task(self._follow_schedule(settings), "schedule")  # `is_alive` notices its exit
 
     @override
     async def offline(self) -> None:
-        """Let a present run end, but not for longer than its limit. Begin no further run."""
+        """Let the current run finish, within `finish_limit_ms`. Start no further runs."""
         self._stopping = True
         settings, program = self.read_settings(Settings), self._program
         if program is not None and self._plan is not None:
@@ -162,7 +162,7 @@ class ScheduledJob(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Kill the program of a present run, and begin no further run."""
+        """Kill the program of the current run, and start no further runs."""
         if self._plan is not None:
             self._plan.cancel()
             await asyncio.wait({self._plan})
@@ -173,11 +173,11 @@ class ScheduledJob(ResourceType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True while the job waits for its next run, or runs."""
+        """Return True while the scheduler task is running."""
         return self._plan is not None and not self._plan.done()
 
     async def _follow_schedule(self, settings: Settings) -> None:
-        """Begin each run at its time, until the resource stops."""
+        """Start each run at its time, until the resource stops."""
         known, was_behind = await self._read(settings), False
         while not self._stopping:
             now_s, closed_s = _now_s(), closed_until_s(known)
@@ -202,12 +202,12 @@ class ScheduledJob(ResourceType):
             known = await self._run(settings, known, found)
 
     async def _run(self, settings: Settings, known: JobRuns, due: NextRun) -> JobRuns:
-        """Record a run, carry it out, and record its result. Return all runs."""
+        """Record a run, execute it, and record its result. Return the updated history."""
         run = JobRun(
             due_s=due.due_s, local_time=due.local_time, cause=due.cause, node=self.context.node, began_s=_now_s()
         )
         begun = replace(known, runs=(*known.runs, run)[-MAX_RUNS:])
-        await self._write(begun)  # from now on, no other node begins this run
+        await self._write(begun)  # from now on, no other node starts this run
         program = Program(
             arguments=tuple(shlex.split(settings.command_line)),
             environment=dict(entry.split("=", 1) for entry in settings.environment),
@@ -231,7 +231,7 @@ class ScheduledJob(ResourceType):
         return known
 
     async def _read(self, settings: Settings) -> JobRuns:
-        """Return the recorded runs. A new schedule counts from now on, so its past times are not made up for."""
+        """Return the run history. A new schedule applies from now on, so its past times are not caught up."""
         key = key_of(self.context.resource_id)
         while True:
             try:
@@ -272,5 +272,5 @@ def _behind_words(closed_s: float) -> str:
 
 
 def _now_s() -> float:
-    """Return the wall time, because schedules are times of the day."""
+    """Return the wall-clock time, because schedules are times of day."""
     return datetime.now(UTC).timestamp()

@@ -1,6 +1,6 @@
-"""Check that a server gets all its addresses, and that its own processes listen there (decision 0299).
+"""Check that a server can bind all its addresses, and that its own processes listen on them (decision 0299).
 
-A connection proves nothing, because another program can answer it.
+A successful connection proves nothing, because another program may have accepted it.
 """
 
 from __future__ import annotations
@@ -28,10 +28,11 @@ _SHARES: Final = "shares port"
 
 
 class ServerPorts:
-    """The addresses of one run of a server. An address counts if the node has it, or could bind it at the start.
+    """The listen addresses of one run of a server.
 
-    With `dual_stack`, the server accepts IPv4 clients at its socket for all IPv6 addresses.
-    With `one_per_name`, it binds only one IPv4 address of a host name. It need not listen at the `optional` hosts.
+    An address is required if the node has it, or could bind it at the start. With `dual_stack`, the server accepts IPv4
+    clients on its IPv6 wildcard socket. With `one_per_name`, it binds only one IPv4 address per host name. It need not
+    listen on the `optional` hosts.
     """
 
     def __init__(
@@ -47,25 +48,25 @@ class ServerPorts:
         self._resolved: dict[str, list[str]] | None = None
         self._usable_at_start = set[str]()
         self._own = set[str]()
-        """The sockets that were found in processes of the server."""
+        """The sockets that were found in the server's processes."""
 
     async def node_check(self) -> NodeCheck:
-        """Check that no other program has a port."""
+        """Check that no other program uses one of the ports."""
         taken, words = await in_thread(self._taken), f"the port {self._ports[0]} is free"
         return NodeCheck(code="port_free", words=words, passed=not taken, reason=taken, property="port")
 
     async def require_free(self, advice: str = "") -> None:
-        """Raise CannotComeOnlineHere if another program has a port."""
+        """Raise CannotComeOnlineHere if another program uses one of the ports."""
         if taken := await in_thread(self._taken):
             raise CannotComeOnlineHere(f"{taken}; stop and disable that program, or set another port{advice}")
 
     async def fault(self, sandbox: Sandbox) -> str:
-        """Return at which address no process of the sandbox listens, or an empty text."""
-        # The kernel can leave out a socket while other programs open theirs. So a fault must show twice.
+        """Report an address on which no process of the sandbox listens, or return ""."""
+        # The kernel's list can miss a socket while other programs open theirs, so a fault must be seen twice.
         return await in_thread(lambda: self._fault(sandbox) and self._fault(sandbox))
 
     async def wait_until_listening(self, sandbox: Sandbox) -> None:
-        """Wait for a server that starts. Raise ResourceFailed if it exits, or shares a port."""
+        """Wait until a starting server listens. Raise ResourceFailed if it exits, or shares a port."""
         pause_s = FIRST_PAUSE_S
         while fault := await self.fault(sandbox):
             if not sandbox.running:
@@ -76,12 +77,12 @@ class ServerPorts:
             pause_s = min(pause_s + FIRST_PAUSE_S, LONGEST_PAUSE_S)
 
     def _addresses(self) -> dict[str, list[str]]:
-        """Return the addresses of each host."""
+        """Resolve each host to its addresses (cached)."""
         if self._resolved is None:
             found = dict[str, list[str]]()
             for host in self._hosts:
                 family = socket.AF_INET if self._one_per_name and ":" not in host else socket.AF_UNSPEC
-                with contextlib.suppress(OSError, UnicodeError):  # the server reports a name without an address
+                with contextlib.suppress(OSError, UnicodeError):  # the server reports a name that does not resolve
                     found[host] = [str(one[4][0]) for one in socket.getaddrinfo(host, None, family, socket.SOCK_STREAM)]
             self._usable_at_start = {one for one in chain(*found.values()) if bind_error(one, 0) == 0}
             self._resolved = found
@@ -116,7 +117,7 @@ class ServerPorts:
         return wanted in own or wanted.version in wildcards or (self._dual_stack and 6 in wildcards)
 
     def _listeners(self, sandbox: Sandbox, port: int) -> tuple[set[Address], set[Address]]:
-        """Return the addresses at which the sandbox listens, and those of other programs."""
+        """Return the addresses on which the sandbox listens, and those of other programs."""
         found = listeners(port)
         for pid in filter(sandbox.contains, process_ids() if found.keys() - self._own else ()):
             self._own |= found.keys() & open_files(pid)
@@ -130,7 +131,7 @@ def _is_local(address: str) -> bool:
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as asked:
-            if family == socket.AF_INET:  # IPv4 has no route from a foreign source; IPv6 prefers the target as source
+            if family == socket.AF_INET:  # IPv4 has no route from a non-local source; IPv6 prefers the target as source
                 asked.bind((address, 0))
             asked.connect((address, 9))  # sends nothing
             return str(asked.getsockname()[0]) == address
@@ -139,7 +140,7 @@ def _is_local(address: str) -> bool:
 
 
 def bind_error(address: str, port: int) -> int:
-    """Try to bind a socket as a server does. Return the number of the error, or 0."""
+    """Try to bind a socket as a server would. Return the errno, or 0."""
     try:
         with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as tried:
             tried.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -1,6 +1,6 @@
-"""Find the processes that use the data of a resource, whoever has started them (decision 0298).
+"""Find the processes that use a resource's data, regardless of who started them (decision 0298).
 
-The service loads this module, too. All functions block.
+The daemon imports this module too. All functions block.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ from quorate.runtime.clock import boot_time_s
 REDIS_IDENTITY: Final = "appendonlydir/quorate.identity"
 """The file that identifies the data if our Redis function was deleted. It is moved and deleted with the data."""
 LIBVIRT_FOLDER: Final = Path("/run/libvirt/qemu")
-"""Has the process id and the status of each virtual machine. Only root can write there."""
+"""The directory with the PID file and status XML of each virtual machine. Only root can write there."""
 MOVED_MARK: Final = "https://quorate.invalid/moved"
 QEMU_USERS: Final = ("root", "libvirt-qemu", "qemu")
 _REDIS: Final = re.compile(r"(redis|valkey)-(server|check-rdb)")
-"""On Debian, redis-server is a link to redis-check-rdb."""
+"""On Debian, redis-server is a symlink to redis-check-rdb."""
 
 
 class ServerKey(Value, frozen=True):
-    """Identifies the server of a resource. `place` is a data directory, a domain or the name of a container."""
+    """Identifies the server of a resource. `place` is a data directory, a libvirt domain or a container name."""
 
     type: str
     place: str
@@ -57,19 +57,19 @@ class ServerKey(Value, frozen=True):
 
 
 class FoundServer(LocalValue, kw_only=True):
-    """A running server. `stop_signal` to its first process asks for a clean stop."""
+    """A running server. Sending `stop_signal` to its main process requests a clean shutdown."""
 
     processes: tuple[Process, ...]
     title: str
     stop_signal: signal.Signals = signal.SIGTERM
     data: str | None = None
-    """The identity of a database; empty if it has none. None for all other servers."""
+    """The identity of a database, or "" if it has none. None for all other servers."""
     is_standby: bool = False
     own_command: str = ""
 
     @property
     def what(self) -> str:
-        """The server, for people."""
+        """A description of the server for messages."""
         return f"{self.title} (process {self.processes[0].pid})"
 
     @property
@@ -79,12 +79,12 @@ class FoundServer(LocalValue, kw_only=True):
 
 
 def container_name(resource_id: str) -> str:
-    """Return the name of the container of a resource. Podman refuses the @ in the id of a copy."""
+    """Return the name of a resource's container. Podman rejects the @ in the id of a clone instance."""
     return f"quorate-{resource_id.replace('@', '-')}"
 
 
 def user_ids(names: Collection[str]) -> set[int]:
-    """Return the ids of those users that this node has."""
+    """Return the UIDs of those of these users that exist on this node."""
     found = set()
     for name in filter(None, names):
         with contextlib.suppress(KeyError):
@@ -93,7 +93,7 @@ def user_ids(names: Collection[str]) -> set[int]:
 
 
 def find_server(key: ServerKey) -> FoundServer | None:
-    """Return the server with this key, among all processes of its users."""
+    """Search the processes of the key's users for its server. Return None if it is not running."""
     users = user_ids(key.users)
     candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
     return FINDERS[key.type](key, [one for one in candidates if one.user in users])
@@ -138,12 +138,12 @@ def _redis(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
 
 
 def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
-    """Find the first process of the container, as the child of root's `conmon`. The others exit with it."""
+    """Find the container's init process, as the child of root's `conmon`. The others exit with it."""
     monitors = dict[int, str]()
     for process in (one for one in candidates if one.name == "conmon"):
         with contextlib.suppress(OSError, ValueError):
             words = process.arguments()
-            name = words[words.index("-n") + 1]  # that of a copy ends with a number
+            name = words[words.index("-n") + 1]  # that of a clone instance ends with a number
             if re.fullmatch(f"{re.escape(key.place)}(-[0-9]+)?", name) and "--exec-process-spec" not in words:
                 monitors[process.pid] = name
     children = (one for one in map(read_process, process_ids() if monitors else ()) if one and one.parent in monitors)
@@ -154,7 +154,7 @@ def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | N
 
 
 def machine_process(domain: str, folder: Path = LIBVIRT_FOLDER) -> Process | None:
-    """Return the QEMU process of a domain. The pid file stays if libvirt does not run, so it is only a hint."""
+    """Return the QEMU process of a domain. The PID file goes stale if libvirt is not running, so it is only a hint."""
     file = folder / f"{domain}.pid"
     try:
         process, written_s = read_process(int(file.read_text())), file.stat().st_mtime
@@ -170,7 +170,7 @@ def machine_process(domain: str, folder: Path = LIBVIRT_FOLDER) -> Process | Non
 
 
 def find_machine(domain: str, folder: Path = LIBVIRT_FOLDER) -> FoundServer | None:
-    """Return a virtual machine, unless it is the paused target of a live migration by the cluster."""
+    """Return a running virtual machine, unless it is the paused target of a live migration by the cluster."""
     if (process := machine_process(domain, folder)) is None or process.is_dying:
         return None
     status = _start_of(folder, f"{domain}.xml", 1 << 22).decode(errors="replace")
@@ -188,4 +188,4 @@ FINDERS: Final[Mapping[str, Callable[[ServerKey, Sequence[Process]], FoundServer
     "redis": _redis,
     MACHINE_TYPE: lambda key, _: find_machine(key.place),
 }
-"""How to find the server of each type that people can start outside the cluster."""
+"""The finder for each type whose server can also be started outside the cluster."""

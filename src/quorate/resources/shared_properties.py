@@ -1,4 +1,4 @@
-"""Define the properties, and the kinds of properties, that several built-in resource types have."""
+"""Property definitions and factories that several built-in resource types share."""
 
 from __future__ import annotations
 
@@ -33,21 +33,21 @@ LISTEN_ADDRESSES: Final = PropertyDefinition(
 def number_property(
     name: str, words: str, *, unit: str = "", default: int, minimum: int = 0, maximum: int
 ) -> PropertyDefinition:
-    """Return the definition of a whole number."""
+    """Return the definition of an integer property."""
     return PropertyDefinition(
         name=name, kind=PropertyKind.INTEGER, unit=unit, default=default, minimum=minimum, maximum=maximum, words=words
     )
 
 
 def ms_property(name: str, words: str, *, default: int, minimum: int = 0, maximum: int = HOUR_MS) -> PropertyDefinition:
-    """Return the definition of a length of time in milliseconds."""
+    """Return the definition of a duration property in milliseconds."""
     return number_property(name, words, unit="ms", default=default, minimum=minimum, maximum=maximum)
 
 
 DISK_TIMEOUT: Final = ms_property(
     "disk_timeout_ms", "time without an answer after which the disk counts as hanging; 0: never", default=180_000
 )
-"""iSCSI reports errors after 120 s, and they end a group more gently. So the default is longer."""
+"""The default exceeds iSCSI's 120 s timeout, because an I/O error stops a group more gracefully than a hang."""
 
 
 def port_property(default: int, words: str = "TCP port of the server") -> PropertyDefinition:
@@ -56,7 +56,7 @@ def port_property(default: int, words: str = "TCP port of the server") -> Proper
 
 
 def limit_properties(what: str) -> tuple[PropertyDefinition, ...]:
-    """Return the properties that limit the rights, processes and memory of `what`, such as `program`."""
+    """Return the properties that limit the privileges, processes and memory of `what`, such as `program`."""
     return (
         PropertyDefinition(
             name="allow_new_privileges",

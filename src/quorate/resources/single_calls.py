@@ -1,4 +1,4 @@
-"""Run a program that belongs to no service, such as a command that changes the node."""
+"""Run a one-shot program that belongs to no service, such as a command that reconfigures the node."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from quorate.sdk.resource_type import Context
 
 
 async def call_alone(context: Context, program: Program, limit_ms: int) -> CallEnd:
-    """Run a program in a sandbox of its own, and kill what it leaves behind. Raise FacilityError."""
+    """Run a program in a temporary sandbox, and kill any processes that it leaves. Raise FacilityError."""
     sandbox = await context.processes.open_sandbox(lambda: None)
     try:
         return await sandbox.call(program, limit_ms=limit_ms)

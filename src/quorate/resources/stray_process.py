@@ -1,11 +1,11 @@
 """Finds a process that a PID file names and that the cluster did not start.
 
-This module opens a handle to the process before it reads the command line of the process. So neither the check nor a
-signal can reach another process that got the same number later.
+A pidfd is opened before the process's command line is read. So neither the check nor a signal can hit a later process
+that reuses the PID.
 
-A PID file can be out of date, and its number can belong to another program. Therefore a process is ended only if its
-whole command line is the expected one. If the process runs the same program with other arguments, only the
-administrator can decide what to do. In this case the process is not ended, and no second process is started.
+A PID file can be stale, and its PID can belong to another program. So a process is stopped only if its whole command
+line is the expected one. If it runs the same program with other arguments, only the administrator can decide what to
+do: the process is not stopped, and no second one is started.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 MAX_COMMAND_CHARACTERS: Final = 200
-"""The largest number of characters of a command line that a message shows."""
+"""The maximum length of a command line in a message."""
 OWN_MODULES: Final = "quorate."
-"""A part of the command line of every process of Quorate."""
+"""A substring of the command line of every Quorate process."""
 
 
 def find_stray(
@@ -35,10 +35,10 @@ def find_stray(
 ) -> OutsideProcess | None:
     """Return the process that the PID file names, if it runs this command line.
 
-    Return None if the process surely runs another program. `content` is the content of the PID file. An ordinary user
-    can write any number into the PID file. Therefore the function returns only a process of `user`. If `user` is root,
-    the function returns a process of any user, because a program of root can change its user. Raise
-    CannotComeOnlineHere if the process may be the same program, but started in another way.
+    Return None if it definitely runs another program. `content` is the content of the PID file. An unprivileged user
+    can write any PID there, so only a process of `user` is returned. If `user` is root, a process of any user
+    qualifies, because a root program can switch users. Raise CannotComeOnlineHere if the process may be the same
+    program, started differently.
     """
     try:
         pid = int(content.split()[0])
@@ -54,7 +54,7 @@ def find_stray(
             unless_returned.pop_all()
             return found
         if runs or _may_run(pid, words, arguments[0]):
-            command = shlex.join(words)  # a cut inside it could leave a piece of a secret
+            command = shlex.join(words)  # truncating it could leave part of a secret unmasked
             shown = printable_text(command if len(command) <= MAX_COMMAND_CHARACTERS else f"{words[0]} …")
             raise CannotComeOnlineHere(
                 f"{pid_file} names process {pid} ({shown}). It may be this program, but the cluster did not "
@@ -76,15 +76,15 @@ def _command_line(pid: int) -> list[str]:
         return [
             os.fsdecode(word) for word in Path(f"/proc/{pid}/cmdline").read_bytes().removesuffix(b"\0").split(b"\0")
         ]
-    except OSError:  # the process ended a moment ago
+    except OSError:  # the process has just exited
         return [""]
 
 
 def _runs(pid: int, words: list[str], arguments: Sequence[str]) -> bool:
     """Return True if the process has exactly this command line.
 
-    The name of a script can come after its interpreter and one option of the interpreter. An editor that has opened the
-    script has such a command line, too, but does not run it.
+    A script's name can follow its interpreter and one interpreter option. An editor that has opened the script has such
+    a command line too, but does not run it.
     """
     program, *rest = arguments
     program_path = shutil.which(program) or program
@@ -96,7 +96,7 @@ def _runs(pid: int, words: list[str], arguments: Sequence[str]) -> bool:
 
 
 def _was_started_as(pid: int, name: str) -> bool:
-    """Return True if the kernel has named the process after this file. It keeps 15 bytes of the name."""
+    """Return True if the process's `comm` is this file name, which the kernel truncates to 15 bytes."""
     try:
         return Path(f"/proc/{pid}/comm").read_bytes() == os.fsencode(name)[:15] + b"\n"
     except OSError:
@@ -106,7 +106,7 @@ def _was_started_as(pid: int, name: str) -> bool:
 def _names_same_files(pid: int, arguments: Sequence[str], working_folder: str) -> bool:
     """Return True if the arguments name the same files for the process and for the resource.
 
-    A relative path, such as `worker.py`, names a different file in each folder.
+    A relative path, such as `worker.py`, depends on the working directory.
     """
     folder = f"/proc/{pid}/cwd"
     if _is_same(folder, working_folder):
@@ -115,11 +115,11 @@ def _names_same_files(pid: int, arguments: Sequence[str], working_folder: str) -
 
 
 def _may_run(pid: int, words: list[str], program: str) -> bool:
-    """Return True if the process may be the same program with other arguments or with a changed title.
+    """Return True if the process may be the same program with other arguments or a changed title.
 
-    Processes of Quorate itself do not count, and neither do processes in containers. A program that a resource host
-    started has its own process namespace, and writes its small number from there into the PID file. Outside of this
-    namespace, such small numbers often belong to processes of Quorate or of containers.
+    Quorate's own processes do not count, and neither do processes in containers. A program that a resource host started
+    has its own PID namespace, and writes its small PID from there into the PID file. Outside that namespace, such PIDs
+    often belong to Quorate or to containers.
     """
     if any(OWN_MODULES in word for word in words) or not _is_outside(pid):
         return False
@@ -127,7 +127,7 @@ def _may_run(pid: int, words: list[str], program: str) -> bool:
 
 
 def _is_outside(pid: int) -> bool:
-    """Return True if the process runs outside of containers, or if that is not known."""
+    """Return True if the process is in our PID namespace, or if that is unknown."""
     try:
         return Path(f"/proc/{pid}/ns/pid").readlink() == Path("/proc/self/ns/pid").readlink()
     except OSError:

@@ -1,7 +1,7 @@
 """The resource types `systemd:NAME`, which run the systemd unit NAME (behaviours 04 §9.3, Generic Service).
 
-The unit keeps all its own settings: user, environment, limits and time limits. Only the cluster starts it, and only the
-restart policy of the resource restarts it (decision 0162). The resource is online when systemd has finished the start.
+The unit keeps all its own settings: user, environment, limits and timeouts. Only the cluster starts it, and only the
+resource's restart policy restarts it (decision 0162). The resource is online when systemd's start job has finished.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _OTHER_KINDS: Final = {
     "target": "use one resource for each of its services (systemctl list-dependencies {}.target)",
     **dict.fromkeys(("device", "scope", "slice", "swap"), "use the service that needs it"),
 }
-"""What to use instead of a unit that is no service, by the ending of its name."""
+"""What to use instead of a unit that is not a service, by unit type."""
 
 
 class SystemdUnit(ResourceType):
@@ -38,7 +38,7 @@ class SystemdUnit(ResourceType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has the unit, and can run it."""
+        """Check that this node has the unit and can run it."""
         missing, name = await self.context.units.missing(self.unit), f"the systemd unit {self.unit}"
         exists = NodeCheck(code="unit_exists", words=f"{name} exists", passed=not missing, property="type")
         if missing:
@@ -51,22 +51,22 @@ class SystemdUnit(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Return the name of the unit if somebody else has started it."""
+        """Return the name of the unit if it was started outside the cluster."""
         return f"systemd unit {self.unit}" if await self.context.units.running(self.unit) else ""
 
     @override
     async def adopt(self) -> None:
-        """Go on with the running unit."""
+        """Adopt the running unit without restarting it."""
         await self._start()
 
     @override
     async def end_found(self) -> None:
-        """Stop the unit that somebody else has started."""
+        """Stop the unit that was started outside the cluster."""
         await self.offline()
 
     @override
     async def online(self) -> None:
-        """Start the unit. Return when systemd has finished the start."""
+        """Start the unit. Return when systemd's start job has finished."""
         await self._start()
 
     async def _start(self) -> None:
@@ -89,12 +89,12 @@ class SystemdUnit(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes of the unit. Stop it instead if it needs its stop commands."""
+        """Kill all processes of the unit. If it needs its stop commands (ExecStop), stop it instead."""
         await wait_with_progress(self.context, f"waiting for {self.unit} to end", self.context.units.kill(self.unit))
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if systemd says that the unit is active."""
+        """Return True if systemd reports the unit as active."""
         return await self.context.units.running(self.unit)
 
     def _ended(self, why: str) -> None:
@@ -103,7 +103,7 @@ class SystemdUnit(ResourceType):
 
 @functools.cache
 def unit_type(type_name: str) -> type[SystemdUnit]:
-    """Return the resource type for a name such as `systemd:nginx`. Raises ValueError if the name has a wrong form."""
+    """Return the resource type for a name such as `systemd:nginx`. Raises ValueError if the name is invalid."""
     name = type_name.removeprefix(TYPE_PREFIX).removesuffix(SUFFIX)
     if name.endswith("@"):
         raise ValueError(f"{name}{SUFFIX} is a template; name one instance of it: {TYPE_PREFIX}{name}NAME")

@@ -1,12 +1,11 @@
-"""The resource type Virtual Machine, which runs a virtual machine with libvirt and QEMU.
+"""The resource type Virtual Machine, which runs a VM with libvirt and QEMU.
 
-libvirt is a daemon, so its virtual machines are outside of every sandbox. Therefore a virtual machine is created in a
-paused state. It runs only after the sentinel knows its process, and can kill it at the end of the lease.
+libvirt is a daemon, so its VMs are outside any sandbox. A VM is therefore created paused. It is resumed only once the
+sentinel knows its process, and can kill it when the lease expires.
 
-**Live migration.** If the group moves, `offline` copies the memory of the running machine to the next node, where the
-machine stays paused. `online` lets it run there. So it never runs on two nodes. The machine on the next node is marked
-with the number of the assignment. If the group was somewhere else in the meantime, its memory is older than its disks.
-Then it is killed, and the virtual machine starts anew.
+**Live migration.** If the group moves, `offline` migrates the running VM to the next node, where it stays paused until
+`online` resumes it. So it never runs on two nodes. The migrated VM is marked with the assignment number. If the group
+was on another node in the meantime, the VM's memory is older than its disks. It is then killed and booted afresh.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ CALL_LIMIT_MS: Final = 60_000
 MIGRATION_LIMIT_MS: Final = 3_600_000
 CHECK_INTERVAL_S: Final = 0.1
 MARK: Final = ("--uri", MOVED_MARK)
-"""Names the mark of a machine that was moved, in the metadata of libvirt."""
+"""The virsh options that select the migration marker in a domain's metadata."""
 
 MANIFEST: Final = Manifest(
     name="virtual_machine",
@@ -109,7 +108,7 @@ class VirtualMachine(ResourceType):
     manifest: ClassVar[Manifest] = MANIFEST
     _process: HeldProcess | None = None
     _created = ""
-    """The name of a virtual machine that this instance has created, or began to create."""
+    """The name of the domain that this instance has created, or has started to create."""
     _stopping = False
 
     @override
@@ -122,9 +121,9 @@ class VirtualMachine(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Return the state of the virtual machine if it runs here already, or if somebody has paused it.
+        """Return the state of the VM if it is already running here, or was paused outside the cluster.
 
-        A paused machine with a mark was moved here by the cluster, so `online` decides about it.
+        A paused VM with a migration marker was moved here by the cluster, so `online` handles it.
         """
         domain = self.read_settings(Settings).domain
         state = await self._state(domain)
@@ -145,20 +144,20 @@ class VirtualMachine(ResourceType):
 
     @override
     async def online(self) -> None:
-        """Start the virtual machine, or let the machine run that was moved here."""
+        """Boot the VM, or resume the one that was migrated here."""
         await self.terminate()
         settings = self.read_settings(Settings)
         domain = settings.domain
         if await self._state(domain):
             mark = await self._read_mark(domain)
-            with contextlib.suppress(ResourceFailed, HoldRefused):  # libvirt lists a killed machine for a moment
+            with contextlib.suppress(ResourceFailed, HoldRefused):  # libvirt briefly lists a killed VM
                 await self._hold(domain)
             if self._process is not None and _mark(self.context.token - 1) in mark:
                 await self._require("resume", domain)
                 return
             await self.terminate()  # its memory is older than its disks
         if (defined := await in_thread(_name_in, settings.definition)) not in ("", domain):
-            # libvirt would create this other machine, and nothing would end it.
+            # libvirt would create this other VM, and nothing would stop it.
             raise CannotComeOnlineHere(
                 f"{settings.definition} describes the machine {defined}; set domain={defined}, or another definition"
             )
@@ -169,11 +168,11 @@ class VirtualMachine(ResourceType):
         await self._require("resume", domain)
 
     async def _wait_until_forgotten(self, domain: str) -> None:
-        """Wait until libvirt has noticed that the process of the virtual machine was killed. Raise ResourceFailed."""
+        """Wait until libvirt has noticed that the VM's process was killed. Raise ResourceFailed."""
         try:
             async with asyncio.timeout(CALL_LIMIT_MS / 1000):
-                while await self._state(domain):  # libvirt reports no event to this process
-                    with contextlib.suppress(ResourceFailed, HoldRefused):  # somebody may have just started it by hand
+                while await self._state(domain):  # this process gets no libvirt events
+                    with contextlib.suppress(ResourceFailed, HoldRefused):  # it may have just been started by hand
                         await self._hold(domain)
                         await self.terminate()
                     await asyncio.sleep(CHECK_INTERVAL_S)
@@ -183,7 +182,7 @@ class VirtualMachine(ResourceType):
             ) from problem
 
     async def _hold(self, domain: str) -> None:
-        """Let the virtual machine end with the lease. Raise ResourceFailed or HoldRefused."""
+        """Register the VM's process with the sentinel, tying it to the lease. Raise ResourceFailed or HoldRefused."""
         if (process := await in_thread(machine_process, domain)) is None:
             raise ResourceFailed(f"the process of the virtual machine {domain} is unknown")
         self._stopping = False
@@ -195,14 +194,14 @@ class VirtualMachine(ResourceType):
 
     @override
     async def offline(self) -> None:
-        """Move the running virtual machine to the next node of the group, or shut it down."""
+        """Live-migrate the running VM to the group's next node, or shut it down."""
         settings = self.read_settings(Settings)
         if self._process is not None and not await self._migrate(settings):
             await self._shut_down(settings)
         await self.terminate()
 
     async def _migrate(self, settings: Settings) -> bool:
-        """Move the running virtual machine. Return False if that is not possible, and the machine still runs here."""
+        """Live-migrate the running VM. Return False if that is impossible, and the VM is still running here."""
         node, domain = self.context.moves_to, settings.domain
         if not node or not settings.migrate_to:
             return False
@@ -220,7 +219,7 @@ class VirtualMachine(ResourceType):
         return True
 
     async def _shut_down(self, settings: Settings) -> None:
-        """Ask the virtual machine to shut down, and switch it off after the grace time."""
+        """Request a guest shutdown, and power the VM off after the grace period."""
         self._stopping = True
         assert self._process is not None
         try:
@@ -235,7 +234,7 @@ class VirtualMachine(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Switch the virtual machine off."""
+        """Power the VM off."""
         self._stopping = True
         if self._process is not None:
             await self._process.kill()
@@ -246,17 +245,17 @@ class VirtualMachine(ResourceType):
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if the process of the virtual machine runs."""
+        """Return True if the VM's process is running."""
         return self._process is not None and self._process.running
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the virtual machine runs. Raise ResourceFailed if it is paused, for example by a full disk."""
+        """Return True if the VM is running. Raise ResourceFailed if it is paused, for example by a full disk."""
         if not await self.looks_alive():
             return False
         try:
             state = await self._state(self.read_settings(Settings).domain)
-        except MissingForNow as problem:  # a restart of libvirt does not concern the virtual machine
+        except MissingForNow as problem:  # a restart of libvirt does not affect the VM
             self.context.log(str(problem), level="warning")
             return True
         if not state.startswith("running"):
@@ -264,7 +263,7 @@ class VirtualMachine(ResourceType):
         return True
 
     async def _state(self, domain: str) -> str:
-        """Return the state of a virtual machine in the words of libvirt. Return "" if it is off."""
+        """Return a VM's state as libvirt reports it, or "" if it is off."""
         end = await self._virsh("domstate", "--reason", domain)
         if end.exit_code == 0:
             return "" if end.output.startswith("shut off") else " ".join(end.output.split())
@@ -273,12 +272,12 @@ class VirtualMachine(ResourceType):
         return ""
 
     async def _read_mark(self, domain: str) -> str:
-        """Return the mark of a virtual machine that the cluster has moved, or an empty text."""
+        """Return the migration marker of a VM that the cluster has moved, or ""."""
         end = await self._virsh("metadata", domain, *MARK)
         return end.output if end.exit_code == 0 else ""
 
     async def _require(self, *words: str, limit_ms: int = CALL_LIMIT_MS) -> None:
-        """Run a command of libvirt. Raise ResourceFailed if it fails."""
+        """Run a virsh command. Raise ResourceFailed if it fails."""
         end = await self._virsh(*words, limit_ms=limit_ms)
         if end.exit_code != 0:
             raise ResourceFailed(f"virsh {words[0]}: {end.text}")
@@ -293,7 +292,7 @@ class VirtualMachine(ResourceType):
 
 
 def _name_in(definition: str) -> str:
-    """Return the name of the machine in a definition; "" if it cannot be read. Then libvirt gives the reason."""
+    """Return the domain name in a definition, or "" if it cannot be read. libvirt then reports the reason."""
     try:
         return ET.parse(definition).findtext("name", "")  # noqa: S314 - only root can change this file
     except (OSError, ET.ParseError, ValueError, LookupError):
@@ -301,5 +300,5 @@ def _name_in(definition: str) -> str:
 
 
 def _mark(assignment: int) -> str:
-    """Return the mark of a virtual machine that its former owner has moved under this assignment."""
+    """Return the migration marker that the previous owner sets under this assignment."""
     return f'<moved assignment="{assignment}"/>'

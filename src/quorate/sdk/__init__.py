@@ -1,1 +1,1 @@
-"""The public interface with which authors write and test resource types."""
+"""The public API for writing and testing resource types."""

@@ -1,6 +1,6 @@
-"""Use the cluster from a program that runs as a resource.
+"""The cluster API for a program that runs as a resource.
 
-This module needs only Python's standard library. So a program can import it, or have a copy of this file.
+This module uses only the standard library, so a program can import it or vendor this file.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from typing import Any
 from urllib.parse import quote
 
 ANSWER_LIMIT_S = 30.0
-"""The longest wait for an answer. The cluster answers in time, even if a part of it does not work."""
+"""The response timeout. The cluster responds within it, even if part of the cluster is down."""
 LOCK_RETRY_S = 0.5
 
 
 class ClusterRefused(Exception):
-    """Raised if the cluster refuses a request. `status` is the HTTP status, and `code` names the problem."""
+    """Raised if the cluster rejects a request. `status` is the HTTP status, and `code` identifies the problem."""
 
     def __init__(self, status: int, code: str, text: str) -> None:
         super().__init__(text)
@@ -31,7 +31,7 @@ class ClusterRefused(Exception):
 
 
 class Cluster:
-    """The cluster as the programs of one resource see it. Threads can share an object of this class."""
+    """A client for the cluster API of one resource. Instances are thread-safe."""
 
     def __init__(self, path: str = "") -> None:
         self._path = path or os.environ["QUORATE_SOCKET"]
@@ -42,11 +42,14 @@ class Cluster:
         return state
 
     def ready(self, text: str = "") -> None:
-        """Report that the program is ready. With the property `wait_for_ready`, the resource is online only then."""
+        """Report that the program is ready.
+
+        With the property `wait_for_ready`, the resource is online only after this.
+        """
         self._ask("PUT", "ready", text.encode())
 
     def progress(self, text: str) -> None:
-        """Report progress, so that a long start or stop does not count as a failure. The text must be a new one."""
+        """Report progress, so that a long start or stop does not time out. `text` must differ from the last report."""
         self._ask("PUT", "progress", text.encode())
 
     def failed(self, reason: str) -> None:
@@ -62,7 +65,7 @@ class Cluster:
         self._ask("PUT", "finished")
 
     def get(self, key: str) -> tuple[bytes, str]:
-        """Return the value of a key of the group, and its version. A missing key has the version `0`."""
+        """Return the value and version of a key in the group's key-value store. A missing key has the version `0`."""
         try:
             return self._ask("GET", f"keys/{quote(key)}")
         except ClusterRefused as refused:
@@ -73,12 +76,12 @@ class Cluster:
     def put(self, key: str, value: bytes, version: str = "") -> str:
         """Set the value of a key, and return its new version.
 
-        If `version` is given, the key must still have this version. Otherwise, raise ClusterRefused with status 412.
+        With `version`, this is a compare-and-swap: if the key has another version, raise ClusterRefused (status 412).
         """
         return self._ask("PUT", f"keys/{quote(key)}", value, version)[1]
 
     def delete(self, key: str, version: str = "") -> None:
-        """Delete a key of the group."""
+        """Delete a key from the group's key-value store."""
         self._ask("DELETE", f"keys/{quote(key)}", version=version)
 
     def keys(self, prefix: str = "") -> list[str]:
@@ -87,7 +90,7 @@ class Cluster:
 
     @contextlib.contextmanager
     def lock(self, name: str) -> Iterator[None]:
-        """Wait until this resource has a lock of its group, and release it at the end of the `with` block.
+        """Acquire a group-wide lock for this resource, and hold it for the `with` block. Blocks until it is free.
 
         The lock excludes other resources of the group, but not other threads or processes of the same resource.
         """
@@ -107,7 +110,7 @@ class Cluster:
     def _ask(
         self, method: str, path: str, body: bytes = b"", version: str = "", limit_s: float | None = ANSWER_LIMIT_S
     ) -> tuple[bytes, str]:
-        """Send a request. Return the body of the answer, and the version of the key. Raises OSError, ClusterRefused."""
+        """Send a request. Return the response body and the key's version. Raises OSError or ClusterRefused."""
         connection = HTTPConnection("cluster")
         connection.sock = socket.socket(socket.AF_UNIX)
         with contextlib.closing(connection):

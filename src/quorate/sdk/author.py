@@ -1,4 +1,4 @@
-"""The names that authors of resource types need, in one module. `docs/reference/type-reference.md` describes them."""
+"""Re-exports everything that authors of resource types need. See `docs/reference/type-reference.md`."""
 
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse

@@ -1,7 +1,7 @@
-"""The facility with which the replicas of one resource prove who they are to each other, as a protocol.
+"""The facility that issues TLS credentials, with which the replicas of a resource authenticate each other.
 
-Each resource has a certificate authority of its own (decision 0225). Its certificates open nothing else, so a type can
-give them to the user that runs its server. The type never gets the key of the authority.
+Each resource has its own CA (decision 0225). Its certificates grant access to nothing else, so a type can give them to
+the user that runs its server. The type never gets the CA's private key.
 """
 
 from __future__ import annotations
@@ -13,34 +13,34 @@ from quorate.sdk.facilities import FacilityError
 
 
 class NoCredentials(FacilityError):
-    """Raised if this node cannot read the keys of the cluster."""
+    """Raised if this node cannot read the cluster's keys."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Credentials:
-    """What one replica needs for TLS with the other replicas. Certificates, keys and lists are PEM."""
+    """What one replica needs for mutual TLS with the others. Certificates, keys and CRLs are in PEM format."""
 
     authorities: str
-    """The authorities that the replica must accept. There are several while the cluster replaces its keys."""
+    """The CA certificates that the replica must trust. There are several during a key rotation."""
     issuers: tuple[str, ...]
-    """The common name of each of these authorities. End connections whose certificate has another issuer."""
+    """The common name of each of these CAs. Close connections whose certificate has another issuer."""
     revocation_lists: str
-    """An empty list of revoked certificates for each authority, for a server that demands such lists."""
+    """An empty CRL for each CA, for servers that require CRLs."""
     certificate: str
-    """The certificate of this replica, as server and as client. It names no address, and it never expires."""
+    """The replica's server and client certificate. It contains no address and never expires."""
     key: str = field(repr=False)
-    """The private key of the certificate. Only the user of the server may read it."""
+    """The certificate's private key. Only the user that runs the server may read it."""
     passwords: tuple[str, ...] = field(repr=False)
-    """A random password for each authority, the same on all nodes. A server demands the first; a client tries all."""
+    """A random password for each CA, the same on all nodes. A server requires the first; a client tries them all."""
 
 
 class Authority(Protocol):
-    """Gives the replica of this node its certificate. It needs neither the cluster database nor another node."""
+    """Issues the certificate of this node's replica. Needs neither the cluster database nor another node."""
 
     async def credentials(self, common_name: str) -> Credentials:
-        """Return the present credentials of this replica, with this name in its certificate. Raises NoCredentials.
+        """Return this replica's current credentials, issued for `common_name`. Raises NoCredentials.
 
-        The result stays equal until the cluster replaces its keys, for example after an eviction. The call is cheap. So
-        ask every second, and if the result has changed, write the files again and let the server load them.
+        The result changes only when the cluster rotates its keys, for example after an eviction. The call is cheap, so
+        poll every second. If the result has changed, rewrite the files and reload the server.
         """
         ...

@@ -1,16 +1,15 @@
-"""The facilities that a host offers to a resource type: processes and service addresses, as protocols.
+"""The protocols of two facilities that the resource host offers to a type: processes and virtual IPs.
 
-A facility belongs to one resource. Before the facility starts a process or adds an address, it registers the process or
-address with the sentinel. After the end of the process or address, the facility removes it from the sentinel's list.
-Therefore the sentinel can end all parts of a resource without the resource host (design §2). A resource type cannot
-forget the registration, because the facility does it. `sdk.memory` contains twins of the facilities for tests.
+A facility belongs to one resource. It registers each process or address with the sentinel before starting or adding it,
+and unregisters it once it is gone. So the sentinel can stop every part of a resource without the resource host (design
+§2), and a type cannot forget to register anything. `sdk.memory` has fakes of the facilities for tests.
 
 The facilities raise these errors:
 
     FacilityError
-    ├── HoldRefused         the node may start nothing now (no lease, or a silent sentinel): try later or elsewhere
-    ├── CannotStart         the program cannot be started as described: the administrator must correct it
-    ├── CannotLimit         the program cannot be limited as described: another node may be able to
+    ├── HoldRefused         the node may start nothing now (no lease, or no sentinel): try later or elsewhere
+    ├── CannotStart         the program cannot be started as specified: the administrator must fix it
+    ├── CannotLimit         the resource limits cannot be applied: another node may be able to
     └── NoInterface         this node has no usable interface for the address: another node may have one
 """
 
@@ -21,11 +20,11 @@ from dataclasses import dataclass, field
 from typing import Final, Literal, Protocol
 
 SHORT_FAULT_MS: Final = 5_000
-"""The time for which a missing network interface or disk is waited for, before the fault counts as a lasting one."""
+"""How long to wait for a missing network interface or disk before the fault no longer counts as transient."""
 
 
 class FacilityError(Exception):
-    """The base class of the errors that a facility raises. The text of an error is one plain sentence."""
+    """The base class of the errors that a facility raises. The message is one plain sentence."""
 
 
 class HoldRefused(FacilityError):
@@ -33,11 +32,11 @@ class HoldRefused(FacilityError):
 
 
 class CannotStart(FacilityError):
-    """Raised if the program cannot be started as described."""
+    """Raised if the program cannot be started as specified."""
 
 
 class CannotLimit(FacilityError):
-    """Raised if this node has no control groups for the limits of the program."""
+    """Raised if this node has no cgroups to enforce the program's limits."""
 
 
 class NoInterface(FacilityError):
@@ -46,13 +45,13 @@ class NoInterface(FacilityError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Program:
-    """A program that a resource runs, with the settings for its start.
+    """A program that a resource runs, and how to start it.
 
-    `environment` is added to a small clean environment: PATH, LANG, HOME of the user, QUORATE_TOKEN, QUORATE_RESOURCE,
-    QUORATE_RESOURCE_NAME, QUORATE_NODE and QUORATE_SOCKET. `user` is the name of the user that runs the program. If
-    `user` is empty, the program runs as the user of the resource host, which is root. If `log_path` is empty, the
-    output goes to the cluster log. `ends_with` says if the program counts as ended when its first process ends, or only
-    when its last process ends. Programs that put themselves into the background need `last_process`.
+    `environment` is added to a minimal clean environment: PATH, LANG, the user's HOME, QUORATE_TOKEN, QUORATE_RESOURCE,
+    QUORATE_RESOURCE_NAME, QUORATE_NODE and QUORATE_SOCKET. `user` is the user name to run as. If it is empty, the
+    program runs as the resource host's user, root. If `log_path` is empty, output goes to the cluster log. `ends_with`
+    says whether the program has exited when its main process exits, or only when its last process does. Programs that
+    daemonize need `last_process`.
     """
 
     arguments: tuple[str, ...]
@@ -64,17 +63,17 @@ class Program:
     stop_signal: str = "SIGTERM"
     ends_with: Literal["first_process", "last_process"] = "first_process"
     open_files: int = 0
-    """The largest number of open files for each process. 0 means the limit that the cluster service has."""
+    """The maximum number of open files per process. 0 inherits the daemon's limit."""
     has_network: bool = True
     """If false, the program gets an empty network namespace. Unix sockets with a path still work."""
     allow_new_privileges: bool = False
-    """If true, programs that this program starts can gain privileges by setuid or file capabilities, as sudo does."""
+    """If true, child processes can gain privileges through setuid or file capabilities, as sudo does."""
     oom_score_adj: int = 0
     """From -1000 to 1000. If memory runs out, the kernel kills processes with a higher value first."""
     max_processes: int = 0
-    """The largest number of processes and threads of the program together. 0 means no limit."""
+    """The maximum total number of the program's processes and threads. 0 means no limit."""
     max_memory_mib: int = 0
-    """The largest memory of all processes of the program together, without swap. 0 means no limit."""
+    """The maximum total memory of the program's processes, without swap. 0 means no limit."""
     uses_cluster: bool = True
     """If true, the program can reach the cluster through the socket whose path is in QUORATE_SOCKET.
 
@@ -84,9 +83,9 @@ class Program:
 
 @dataclass(frozen=True, slots=True)
 class ProgramEnd:
-    """Tells how a program ended: by its `exit_code`, or by a signal (`exit_code` is None after a signal).
+    """The exit status of a program: its `exit_code`, or the signal that killed it (`exit_code` is then None).
 
-    `limits` names the limits that the program had reached. `limits` is empty if the program had reached none.
+    `limits` names the resource limits that the program had reached, and is empty if there were none.
     """
 
     exit_code: int | None
@@ -95,7 +94,7 @@ class ProgramEnd:
 
     @property
     def words(self) -> str:
-        """Return words that say how the program ended, as part of a sentence."""
+        """Return the exit status as a phrase, such as "exited with code 1"."""
         words = f"exited with code {self.exit_code}" if self.exit_code is not None else "ended"
         if self.signal is not None:
             words = f"ended by signal {self.signal}"
@@ -103,11 +102,11 @@ class ProgramEnd:
 
 
 class RunningProgram(Protocol):
-    """A started program, with all processes that it starts."""
+    """A started program and all its descendants."""
 
     @property
     def pid(self) -> int:
-        """Return the id of the process that represents all processes of the program."""
+        """Return the PID of the process that represents the whole program."""
         ...
 
     @property
@@ -117,34 +116,33 @@ class RunningProgram(Protocol):
 
     @property
     def limits_reached(self) -> str:
-        """Return the limits that the program has reached since its start, each with the reaction of the kernel.
+        """Describe the resource limits that the program has reached since its start, and how the kernel reacted.
 
-        The text is empty if the program has reached no limit.
+        Return "" if it has reached none.
         """
         ...
 
     async def wait(self) -> ProgramEnd:
-        """Wait until all processes of the program have ended."""
+        """Wait until all processes of the program have exited."""
         ...
 
     async def stop(self, grace_ms: int) -> ProgramEnd:
         """Send the stop signal to the program, and kill its remaining processes after `grace_ms`.
 
-        Return when all processes have ended.
+        Return when all processes have exited.
         """
         ...
 
     async def kill(self) -> ProgramEnd:
-        """Kill all processes of the program, and return when they have ended."""
+        """Kill all processes of the program, and wait until they have exited."""
         ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CallEnd:
-    """Tells how a called program ended, and what it printed.
+    """The exit status and output of a program run with `Sandbox.call`.
 
-    `exit_code` is None if a signal ended the program, or if the program did not end in time. `output` has the first
-    100,000 bytes of the output.
+    `exit_code` is None if the program was killed by a signal or timed out. `output` holds the first 100,000 bytes.
     """
 
     exit_code: int | None
@@ -153,21 +151,21 @@ class CallEnd:
 
     @property
     def words(self) -> str:
-        """Return words that say how the program ended, as part of a sentence."""
+        """Return the exit status as a phrase, such as "exited with code 1"."""
         if self.exit_code is None and self.signal is None:
             return "did not end in time"
         return ProgramEnd(self.exit_code, self.signal).words
 
     @property
     def text(self) -> str:
-        """Return what the program has printed, in one line. If it has printed nothing, say how it ended."""
+        """Return the program's output as one line, or its exit status if it printed nothing."""
         return " ".join(self.output.split()) or self.words
 
 
 class Sandbox(Protocol):
-    """A place for programs that work together, such as a daemon and the script that starts and stops it.
+    """A container for programs that work together, such as a daemon and its init script.
 
-    The programs see one another. All processes end with the sandbox.
+    The programs can see each other. All their processes are killed when the sandbox is destroyed.
     """
 
     @property
@@ -176,28 +174,28 @@ class Sandbox(Protocol):
         ...
 
     def contains(self, pid: int) -> bool:
-        """Return True if the process with this id on the node runs in the sandbox. A thread may call this."""
+        """Return True if the process with this host PID runs in the sandbox. Thread-safe."""
         ...
 
     async def call(self, program: Program, *, limit_ms: int) -> CallEnd:
-        """Run a program until it ends. Processes that it leaves in the background go on.
+        """Run a program until it exits. Processes that it leaves in the background keep running.
 
-        If the program does not end within `limit_ms`, it is killed, together with its process group. Its output goes to
-        the caller. Raise CannotStart, CannotLimit or HoldRefused.
+        If it does not exit within `limit_ms`, it is killed with its process group. Its output is returned to the
+        caller. Raise CannotStart, CannotLimit or HoldRefused.
         """
         ...
 
     async def stop(self, grace_ms: int) -> None:
-        """Send SIGTERM to all processes, and kill those that still run after `grace_ms`. The sandbox ends, too."""
+        """Send SIGTERM to all processes, kill those that remain after `grace_ms`, and destroy the sandbox."""
         ...
 
     async def kill(self) -> None:
-        """Kill all processes, and return when they have ended. The sandbox ends, too."""
+        """Kill all processes, wait until they have exited, and destroy the sandbox."""
         ...
 
 
 class HeldProcess(Protocol):
-    """A process that a daemon of the node has started for the resource."""
+    """A process that a system daemon has started for the resource (see `Processes.hold`)."""
 
     @property
     def running(self) -> bool:
@@ -205,11 +203,11 @@ class HeldProcess(Protocol):
         ...
 
     async def wait(self) -> object:
-        """Wait until the process has ended."""
+        """Wait until the process has exited."""
         ...
 
     async def kill(self) -> object:
-        """Kill the process, and return when it has ended."""
+        """Kill the process, and wait until it has exited."""
         ...
 
 
@@ -217,36 +215,37 @@ class Processes(Protocol):
     """Starts the programs of one resource."""
 
     async def hold(self, pid: int, on_end: Callable[[], None]) -> HeldProcess:
-        """Register a process with the sentinel that a daemon of the node has started for the resource.
+        """Register with the sentinel a process that a system daemon has started for the resource.
 
-        From then on, the process ends with the lease, but its children do not. `on_end` is called in the event loop
-        when the process has ended. Raise HoldRefused, also if there is no such process. A refused process is killed.
+        From then on, the process is killed when the lease expires, but its children are not. `on_end` is called in the
+        event loop when the process exits. Raise HoldRefused, also if there is no such process. A refused process is
+        killed.
         """
         ...
 
     async def open_sandbox(self, on_empty: Callable[[], None], *, sees_machine: bool = False) -> Sandbox:
         """Register a new sandbox with the sentinel, and return it.
 
-        Its programs see no other process of the node, and have process ids of their own. With `sees_machine`, they see
-        all processes and write true pid files, but cannot have limits. This needs a node that systemd has started.
+        Its programs get their own PID namespace. With `sees_machine`, they see all processes and write PID files that
+        are valid on the host, but cannot have limits. That requires a node started by systemd.
 
-        `on_empty` is called in the event loop each time when the last process in the sandbox has ended. Raise
-        CannotStart or HoldRefused.
+        `on_empty` is called in the event loop whenever the last process in the sandbox exits. Raise CannotStart or
+        HoldRefused.
         """
         ...
 
     async def start(self, program: Program, on_end: Callable[[ProgramEnd], None]) -> RunningProgram:
         """Register the program with the sentinel and start it.
 
-        Return when the program has begun to run. `on_end` is called once in the event loop, as soon as the program has
-        ended for any reason. Raise CannotStart, CannotLimit or HoldRefused.
+        Return once the program is running. `on_end` is called once, in the event loop, when the program exits for any
+        reason. Raise CannotStart, CannotLimit or HoldRefused.
         """
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class ServiceAddress:
-    """An IPv4 or IPv6 address (in its short form) on an interface of this node."""
+    """A virtual IP (IPv4, or IPv6 in compressed form) on an interface of this node."""
 
     address: str
     prefix_length: int
@@ -255,7 +254,7 @@ class ServiceAddress:
 
 
 class Addresses(Protocol):
-    """Adds and removes the service addresses of one resource. The methods are listed in the order of their use."""
+    """Adds and removes the virtual IPs of one resource. The methods are listed in the order of their use."""
 
     def find_interface(self, address: str, prefix_length: int, network: str) -> ServiceAddress:
         """Find the network interface of this node to which an address can be added.
@@ -274,23 +273,23 @@ class Addresses(Protocol):
         ...
 
     async def probe(self, address: ServiceAddress, limit_ms: int) -> str | None:
-        """Ask the network which machine has the address.
+        """Probe the network for a machine that already has the address (duplicate address detection).
 
-        Return the hardware address of this machine, or None if no machine answers in time.
+        Return its MAC address, or None if no machine responds in time.
         """
         ...
 
     async def add(self, address: ServiceAddress, on_loss: Callable[[str], None], wait_ms: int = SHORT_FAULT_MS) -> None:
         """Add the address to the interface, with a lifetime that the host renews while the lease is valid.
 
-        If the link goes down or somebody removes the address, the host adds and announces it again as soon as it can.
-        Meanwhile, `present` and `link_up` stay True. If this takes longer than `wait_ms`, `on_loss` is called in the
-        event loop, with a reason. Raise HoldRefused if the address is not protected.
+        If the link goes down or the address is removed, the host re-adds and announces it as soon as possible.
+        Meanwhile, `present` and `link_up` stay True. If that takes longer than `wait_ms`, `on_loss` is called in the
+        event loop with a reason. Raise HoldRefused if the address is not protected.
         """
         ...
 
     def announce(self, address: ServiceAddress) -> None:
-        """Announce the address to the machines of its network, now and then once a minute. Return at once."""
+        """Announce the address to its neighbors, now and then once a minute. Return immediately."""
         ...
 
     async def remove(self, address: ServiceAddress) -> None:

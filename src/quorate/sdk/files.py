@@ -1,8 +1,7 @@
-"""Reads a small file whose path is a property, such as a PID file, without any risk to the host.
+"""Safely reads a small file whose path is a property, such as a PID file.
 
-The file can be in a folder of an ordinary user. This user can replace the file by a pipe or a link, or by a file system
-that never answers. `files.paths` refuses pipes and links. A file system that does not answer blocks only a separate
-thread.
+The file may be in an unprivileged user's directory. That user can replace it with a FIFO, a symlink, or a file system
+that hangs. `files.paths` rejects FIFOs and symlinks, and a hung file system blocks only a separate thread.
 """
 
 from __future__ import annotations
@@ -28,10 +27,10 @@ class SmallFile:
         self._disk = DiskWork("its disk", LIMIT_S)
 
     async def read(self, path: str, limit_bytes: int, parse: Callable[[bytes], T]) -> T:
-        """Return the result of `parse` for the first bytes of the file.
+        """Read the first bytes of the file, and return the result of `parse` for them.
 
-        If there is no file, `parse` gets no bytes. `parse` runs in the thread that reads the file, so `parse` can read
-        further files. Raise CannotComeOnlineHere.
+        If the file is missing, `parse` gets b"". It runs in the reading thread, so it can read more files. Raise
+        CannotComeOnlineHere.
         """
 
         def work() -> T:

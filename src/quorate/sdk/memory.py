@@ -1,7 +1,7 @@
-"""A node in memory for tests of resource types: the twin of the facilities that a host offers.
+"""In-memory fakes of the resource host's facilities, for testing resource types.
 
-The facilities in memory only keep lists. `World` decides if they refuse a request, never return, or answer for an
-address.
+The fakes only record what they are told to do. `World` determines whether they refuse a request, hang, or report an
+address as in use.
 """
 
 # ruff: noqa: ARG002, D102 - what replaces a method is documented where the method is declared, and takes what it takes
@@ -38,7 +38,7 @@ from quorate.sdk.units import UnitMissing, Units
 
 
 def answer_as_init_script(action: str, running: bool) -> tuple[int, bool]:
-    """Answer a call of `start`, `stop` or `status` as an init script of the LSB, without errors."""
+    """Simulate `start`, `stop` or `status` of an LSB init script that never fails."""
     if action == "status":
         return (0 if running else 3), running
     return 0, action == "start"
@@ -48,9 +48,9 @@ def answer_as_init_script(action: str, running: bool) -> tuple[int, bool]:
 class World:
     """The state of a node in a test.
 
-    `programs` and `addresses` are the programs and addresses that the resource has on the node. `answering` maps an
-    address to the hardware address of another machine that has it. If `stalls` is true, no facility returns after it
-    has started something. With `stalls`, a test can interrupt a call at this point.
+    `programs` and `addresses` are what the resource has on the node. `answering` maps an address to the MAC address of
+    another machine that has it. If `stalls` is true, every facility hangs after it has started something, so that a
+    test can cancel the call at that point.
     """
 
     programs: tuple[tuple[str, ...], ...] = ()
@@ -69,16 +69,15 @@ class World:
     """The disks that the resource has reserved."""
     stalls: bool = False
     answer_call: Callable[[str, bool], tuple[int, bool]] = answer_as_init_script
-    """Answers a call in a sandbox. The arguments are the last argument of the call, and if a process runs there.
+    """Simulates a call in a sandbox. It gets the call's last argument and whether a process is running there.
 
-    The result is the exit code of the call, and if a process runs afterwards.
-    """
+    It returns the exit code and whether a process is running afterwards."""
     output: str = ""
     """What every call in a sandbox prints."""
 
 
 class MemoryProgram(RunningProgram):
-    """The twin of a running program: it runs only in memory, until a test ends it."""
+    """A fake running program. It runs until the test calls `end`."""
 
     def __init__(self, program: Program, on_end: Callable[[ProgramEnd], None]) -> None:
         self.program = program
@@ -115,14 +114,14 @@ class MemoryProgram(RunningProgram):
         return await self.wait()
 
     def end(self, end: ProgramEnd) -> None:
-        """Let the program end, with `end` as its result."""
+        """Make the program exit with the status `end`."""
         if self.running:
             self._end.set_result(end)
             self._on_end(end)
 
 
 class MemorySandbox(Sandbox):
-    """The twin of a sandbox. What a call leaves behind is one program in memory."""
+    """A fake sandbox. One `MemoryProgram` represents the processes that a call leaves running."""
 
     def __init__(self, world: World, started: list[MemoryProgram], on_empty: Callable[[], None]) -> None:
         self._world = world
@@ -166,7 +165,7 @@ class MemorySandbox(Sandbox):
 
 
 class MemoryProcesses(Processes):
-    """The twin of the facility that starts programs."""
+    """A fake of the `Processes` facility."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -205,7 +204,7 @@ class MemoryProcesses(Processes):
 
 
 class MemoryAddresses(Addresses):
-    """The twin of the facility for service addresses. `calls` records the order of the method calls."""
+    """A fake of the `Addresses` facility. `calls` records the order of the method calls."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -264,7 +263,7 @@ class MemoryAddresses(Addresses):
 
 
 class MemoryUnits(Units):
-    """The twin of the facility for systemd units."""
+    """A fake of the `Units` facility."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -302,7 +301,7 @@ class MemoryUnits(Units):
 
 
 class MemoryMounts(Mounts):
-    """The twin of the facility for file systems."""
+    """A fake of the `Mounts` facility."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -314,11 +313,11 @@ class MemoryMounts(Mounts):
 
     @override
     async def claim(self, devices: Sequence[str]) -> None:
-        """Return at once, because no other resource exists in memory."""
+        """Do nothing: the fake has no other resources."""
 
     @override
     async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
-        """Return at once, because no disk hangs in memory."""
+        """Do nothing: fake disks never hang."""
 
     @override
     def disk_hang(self) -> str:
@@ -355,11 +354,11 @@ class MemoryMounts(Mounts):
 
     @override
     async def end_replicated_disk(self, minor: int) -> None:
-        """Return at once, because no such device exists in memory."""
+        """Do nothing: the fake has no DRBD devices."""
 
 
 class MemoryValues(StoredValues):
-    """The twin of the facility for stored values."""
+    """A fake of the `StoredValues` facility."""
 
     def __init__(self) -> None:
         self.values: dict[str, bytes] = {}
@@ -377,7 +376,7 @@ class MemoryValues(StoredValues):
 
 
 class MemoryAuthority(Authority):
-    """The twin of the facility for certificates. They are only words. Raise `number` to replace the keys."""
+    """A fake of the `Authority` facility, with placeholder certificates. Increment `number` to rotate the keys."""
 
     def __init__(self) -> None:
         self.number = 1
@@ -396,7 +395,7 @@ class MemoryAuthority(Authority):
 
 
 class MemoryReservations(Reservations):
-    """The twin of the facility for reservations of disks."""
+    """A fake of the `Reservations` facility."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -421,7 +420,7 @@ class MemoryReservations(Reservations):
 
 
 class RecordingContext:
-    """The part of a context that records in lists what a resource type reports. It has no facilities."""
+    """A partial context that records what a resource type reports. It has no facilities."""
 
     resource_id = "00000000-0000-0000-0000-000000000001"
     name = "under test"
@@ -445,10 +444,10 @@ class RecordingContext:
         self.lines.append(f"{level}: {text}")
 
     async def wait_until_ready(self) -> None:
-        """Return at once, because the programs in memory are always ready."""
+        """Return immediately: fake programs are always ready."""
 
     async def wait_until_finished(self, limit_ms: int) -> None:
-        """Return at once, because no program in memory asks for a notice."""
+        """Return immediately: fake programs never subscribe to the stop notification."""
         del limit_ms
 
     def report_progress(self, detail: str = "", step: int = 0) -> None:
@@ -475,7 +474,7 @@ class RecordingContext:
 
 
 class MemoryContext(RecordingContext):
-    """The twin of the context of a resource type, with facilities in memory."""
+    """A fake `Context` with in-memory facilities."""
 
     def __init__(
         self, properties: Mapping[str, PropertyValue], world: World, secrets: Mapping[str, PropertyValue] | None = None
@@ -491,7 +490,7 @@ class MemoryContext(RecordingContext):
         self.world = world
 
     def lose_everything(self) -> None:
-        """End all programs and units, and remove all addresses and mounts, as somebody outside of the cluster could."""
+        """Simulate outside interference: kill all programs and units, and remove all addresses and mounts."""
         for program in self.processes.started:
             program.end(ProgramEnd(None, 9))
         for on_loss in [self.addresses.present_addresses.pop(name) for name in list(self.addresses.present_addresses)]:
@@ -502,7 +501,7 @@ class MemoryContext(RecordingContext):
         self.reservations.reserved.clear()
 
     def current_world(self) -> World:
-        """Return the present state of the node, with its programs and addresses."""
+        """Return the current state of the node, with its programs and addresses."""
         running = tuple(entry.program.arguments for entry in self.processes.started if entry.running)
         return replace(
             self.world,

@@ -1,10 +1,10 @@
-"""The facility with which a resource type mounts a file system, as a protocol.
+"""The protocol of the facility that mounts file systems.
 
-A `device` is the path of a block device, or the source of a network file system, such as server:/folder or
+A `device` is the path of a block device, or the source of a network file system, such as server:/export or
 //server/share.
 
-The facility registers the device with the sentinel before the mount. So the sentinel can end its use without the
-resource host, when the lease of the node ends.
+The facility registers the device with the sentinel before mounting it. So when the node's lease expires, the sentinel
+can cut off access to it without the resource host.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from quorate.sdk.facilities import FacilityError
 
 
 class MountFailed(FacilityError):
-    """Raised if the file system cannot be mounted or released. The text says why."""
+    """Raised if the file system cannot be mounted or released. The message says why."""
 
 
 class MountedElsewhere(MountFailed):
-    """Raised if somebody else has mounted the device on this node. That mount is left as it is."""
+    """Raised if the device is mounted on this node by something else. That mount is left untouched."""
 
 
 class DiskTaken(MountFailed):
@@ -35,61 +35,62 @@ class Mounts(Protocol):
     """Mounts the file systems of one resource."""
 
     async def find(self, name: str) -> str:
-        """Return the `device` for the other methods. `name` can also be a link, `UUID=…` or `LABEL=…`.
+        """Resolve `name` (a device, a symlink, `UUID=…` or `LABEL=…`) to the `device` for the other methods.
 
-        Keep the result until the file system is released, because a name can lead to another disk later. Raise
+        Keep the result until the file system is released, because the name may later resolve to another disk. Raise
         DeviceMissing.
         """
         ...
 
     async def claim(self, devices: Sequence[str]) -> None:
-        """Record in the cluster that these are all block devices of this resource. Call it before you write to them.
+        """Claim these block devices, and no others, for this resource cluster-wide. Call this before writing to them.
 
-        A disk is known by its UUID. The claim lasts until the next call, or until the resource is deleted. Mounts
-        that the end of a lease has left are removed. Raise DiskTaken, MountFailed, DeviceMissing or HoldRefused.
+        Disks are identified by UUID. The claim lasts until the next call, or until the resource is deleted. Mounts left
+        over from an expired lease are removed. Raise DiskTaken, MountFailed, DeviceMissing or HoldRefused.
         """
         ...
 
     async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
-        """Call `on_hang` with the reason if a block device does not answer for `timeout_ms`. With 0, watch nothing.
+        """Call `on_hang` with the reason if a block device does not respond for `timeout_ms`. 0 disables the check.
 
-        A resource has one watch. It ends when a file system is released, or a replicated disk has ended. While the
-        device hangs, `cut` fails, and the cluster resets the node if it can.
+        A resource can monitor one device. Monitoring stops when a file system is released or a replicated disk is taken
+        down. While the device hangs, `cut` fails, and the cluster resets the node if it can.
         """
         ...
 
     def disk_hang(self) -> str:
-        """Return that the watched device hangs, or an empty text."""
+        """Return a message if the monitored device hangs, or ""."""
         ...
 
     def fault(self, device: str, point: str) -> str:
-        """Return why the file system on this device does not work, or an empty text if it works."""
+        """Return why the file system on this device is unhealthy, or "" if it works."""
         ...
 
     async def answers(self, device: str, point: str) -> bool:
-        """Return False if the file system is on another machine that does not answer within seconds."""
+        """Return False if this is a network file system whose server does not respond within seconds."""
         ...
 
     async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
-        """Mount a file system. Commas separate the mount options.
+        """Mount a file system. `options` is a comma-separated list.
 
-        The mount has `nosuid` and `nodev`, unless the options have `suid` or `dev`.
-        If the device is still mounted there, unmount it first. `point` may contain links that only root can change.
-        `password` is for cifs, and must have one line. It reaches the mount program in a file, not as an argument.
-        Raise MountFailed, DeviceMissing or HoldRefused.
+        The mount has `nosuid` and `nodev`, unless the options include `suid` or `dev`.
+
+        If the device is still mounted there, unmount it first. `point` may contain symlinks that only root can change.
+        `password` is for cifs, and must be a single line. It is passed to mount in a file, not as an argument. Raise
+        MountFailed, DeviceMissing or HoldRefused.
         """
         ...
 
     async def release(self, device: str, grace_ms: int) -> None:
-        """Write all data, and unmount the file system wherever it is mounted, together with the mounts inside it.
+        """Flush the file system, and unmount it wherever it is mounted, including nested mounts.
 
-        Ask the processes that use it to end, and kill them after `grace_ms` milliseconds. Return when nothing on this
-        node uses the device any more. Do nothing if this resource has not mounted it. Raise MountFailed.
+        Signal the processes that use it to exit, and kill them after `grace_ms`. Return when nothing on this node uses
+        the device. Do nothing if this resource has not mounted it. Raise MountFailed.
         """
         ...
 
     async def cut(self, device: str) -> None:
-        """Let no process write to the file system any more, at once, and unmount it. Data in memory can be lost.
+        """Block all writes to the file system immediately, and unmount it. Unflushed data can be lost.
 
         Raise MountFailed.
         """
@@ -100,8 +101,8 @@ class Mounts(Protocol):
         ...
 
     async def end_replicated_disk(self, minor: int) -> None:
-        """Take a DRBD device down. If it is in use, kill its users, and let every further access fail.
+        """Take a DRBD device down. If it is in use, kill its users and make all further I/O fail.
 
-        Such a device stays in the kernel, without a disk, until a call finds it free. Raise MountFailed.
+        Such a device stays in the kernel, diskless, until a later call finds it unused. Raise MountFailed.
         """
         ...

@@ -1,8 +1,8 @@
-"""Ends a process that the cluster did not start, such as a copy of a program that somebody started by hand.
+"""Stops a process that the cluster did not start, such as a program that was started by hand.
 
-This is the only way in which a built-in resource type signals a process outside of its sandboxes. The number of such a
-process comes from a file that an ordinary user may have written. So open the process first, then check what it is, and
-then end it. Neither the check nor a signal can reach a later process with the same number.
+This is the only way in which a built-in type signals a process outside its sandboxes. The PID comes from a file that an
+unprivileged user may have written. So open a pidfd first, then check the process, and then stop it. That way, neither
+the check nor a signal can hit a later process that reuses the PID.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ KILL_LIMIT_S: Final = 5.0
 
 
 class OutsideProcess:
-    """Refers to one process until `close` or `end` is called."""
+    """A pidfd for one process, valid until `close` or `end` is called."""
 
     def __init__(self, pid: int, program: str) -> None:
         """Open the process. `program` is its name in messages. Raise OSError or OverflowError if there is none."""
@@ -28,11 +28,11 @@ class OutsideProcess:
         self._handle = os.pidfd_open(pid)
 
     def close(self) -> None:
-        """Close the handle to the process."""
+        """Close the pidfd."""
         os.close(self._handle)
 
     async def end(self, stop_signal: signal.Signals, grace_s: float) -> None:
-        """Ask the process to end, and kill it after the grace time.
+        """Send `stop_signal` to the process, and kill it after the grace period.
 
         Raise ResourceFailed if the process cannot be killed.
         """

@@ -1,8 +1,8 @@
-"""The facility with which a resource type reserves a disk, as a protocol.
+"""The protocol of the facility that reserves disks.
 
-A disk of a storage network can be visible to many machines. While a node has reserved a disk (SCSI-3 persistent
-reservation), the disk itself refuses all writes of other machines. The next owner of the resource takes the reservation
-over, and the former owner cannot write any more, even if nobody knows its state.
+A SAN disk can be visible to many machines. While a node holds a SCSI-3 persistent reservation, the disk itself rejects
+writes from all other machines. The resource's next owner preempts the reservation, so the previous owner can no longer
+write, even if its state is unknown.
 """
 
 from __future__ import annotations
@@ -13,21 +13,21 @@ from quorate.sdk.facilities import FacilityError
 
 
 class CannotReserve(FacilityError):
-    """Raised if this disk or this node cannot use reservations. The text says why."""
+    """Raised if this disk or this node cannot use reservations. The message says why."""
 
 
 class ReservedByOthers(FacilityError):
-    """Raised if something else than this resource has reserved the disk."""
+    """Raised if something other than this resource has reserved the disk."""
 
 
 class Reservations(Protocol):
     """Reserves the disks of one resource."""
 
     async def reserve(self, disk: str) -> None:
-        """Reserve a disk. If another node has reserved it for the same resource, take the reservation over.
+        """Reserve a disk. If another node has reserved it for the same resource, preempt that reservation.
 
-        The disk then refuses all later writes of the other node, also those that it has not carried out yet. Raise
-        CannotReserve, ReservedByOthers or HoldRefused.
+        The disk then rejects all further writes from the other node, including queued ones. Raise CannotReserve,
+        ReservedByOthers or HoldRefused.
         """
         ...
 
@@ -36,5 +36,5 @@ class Reservations(Protocol):
         ...
 
     async def fault(self, disk: str) -> str:
-        """Return a text if this node has lost its reservation of the disk, and an empty text otherwise."""
+        """Return a message if this node has lost its reservation of the disk, or ""."""
         ...

@@ -1,22 +1,22 @@
 """The base class of resource types, and the context that each instance gets.
 
 Every method of a resource type is a coroutine that returns when its work is done. `online` returns when the resource is
-online. `online` can take any time, but it must call `report_progress` now and then. If `online` has no new report for
-longer than the pending timeout, the host cancels it and calls `terminate` (behaviours 04 §5).
+online. It can take any amount of time, but must call `report_progress` periodically. If it reports no new progress
+within the pending timeout, the host cancels it and calls `terminate` (behaviours 04 §5).
 
-The host never calls two methods of one instance at the same time. Only `terminate` can be called at any time. Before
-`terminate`, the host cancels a running `online` or `offline`, and waits until it has returned. So keep the `finally`
-blocks of `online` and `offline` short.
+The host never calls two methods of one instance concurrently. Only `terminate` can be called at any time. Before
+`terminate`, the host cancels a running `online` or `offline` and waits for it to return. So keep their `finally` blocks
+short.
 
-A method must not block the event loop, because a host runs many resources. If a method blocks the event loop for longer
-than the deadlock timeout, the host is killed with all its resources.
+A method must not block the event loop, because a host runs many resources. If it blocks for longer than the deadlock
+timeout, the host is killed with all its resources.
 
 The methods of a resource type can raise these errors:
 
     ResourceProblem
     ├── ResourceFailed              this attempt failed: the restart policy restarts or moves the resource
     ├── CannotComeOnlineHere        not possible on this node now: the resource moves, and no restart is counted
-    │   └── MissingForNow           the same, but only after `online` was tried again for 5 s
+    │   └── MissingForNow           the same, but only after `online` has been retried for 5 s
     └── CannotComeOnlineAnywhere    not possible on any node now: the resource waits for the administrator
     UnknownVerb                     `control` does not know the verb
     any other exception             treated as ResourceFailed, with the traceback in the log
@@ -48,9 +48,9 @@ Settings = TypeVar("Settings", bound=msgspec.Struct)
 
 
 class ResourceProblem(Exception):
-    """The base class of the errors that a resource type raises on purpose.
+    """The base class of the errors that a resource type raises deliberately.
 
-    The text of the error is one plain sentence for the administrator.
+    The message is one plain sentence for the administrator.
     """
 
 
@@ -62,18 +62,18 @@ class ResourceFailed(ResourceProblem):
 
 
 class CannotComeOnlineHere(ResourceProblem):
-    """Raised if the resource cannot start on this node now, however often it is tried (behaviours 03 §1, 127)."""
+    """Raised if the resource cannot start on this node now, and retries would not help (behaviours 03 §1, 127)."""
 
 
 class MissingForNow(CannotComeOnlineHere):
-    """Raised by `online` if this node lacks something that can return by itself, such as an interface or a disk.
+    """Raised by `online` if something is missing that may reappear, such as an interface or a disk.
 
-    The host calls `online` again and again for 5 s. Only then does the error count.
+    The host retries `online` for 5 s before the error counts.
     """
 
 
 class CannotComeOnlineAnywhere(ResourceProblem):
-    """Raised if the resource cannot start on any node now, however often it is tried (behaviours 03 §1, 126)."""
+    """Raised if the resource cannot start on any node now, and retries would not help (behaviours 03 §1, 126)."""
 
 
 class UnknownVerb(Exception):
@@ -81,7 +81,7 @@ class UnknownVerb(Exception):
 
 
 class Context(Protocol):
-    """Everything that an instance of a resource type can know about the resource, and can use.
+    """The interface through which a type's instance reads its configuration, uses facilities and reports state.
 
     An instance deliberately has no access to anything else in the cluster (behaviours 04 §12).
     """
@@ -93,7 +93,7 @@ class Context(Protocol):
 
     @property
     def name(self) -> str:
-        """Return the name of the resource. Other groups can use it too, so name files after `resource_id`."""
+        """Return the name of the resource. Other groups can use the same name, so name files after `resource_id`."""
         ...
 
     @property
@@ -103,10 +103,9 @@ class Context(Protocol):
 
     @property
     def token(self) -> int:
-        """Return the number of the assignment under which the resource runs.
+        """Return the fencing token: the number of the assignment under which the resource runs.
 
-        The number of the assignment only rises. Give this number to storage or services that can refuse requests with
-        an older number.
+        It increases monotonically. Pass it to storage or services that can reject requests with an older token.
         """
         ...
 
@@ -120,20 +119,21 @@ class Context(Protocol):
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """Return the private properties, checked against the manifest and completed with its defaults.
+        """Return the private properties, validated against the manifest and with its defaults filled in.
 
-        Secret properties are left out.
+        Secret properties are omitted.
         """
         ...
 
     async def secret(self, name: str) -> PropertyValue:
         """Return the value of a secret property, or None if it is not set.
 
-        Call `secret` whenever you need the value, and do not keep the value. Give the value to programs in files, in
-        the environment or as standard input, but not as an argument. Every user can see the arguments of a program.
+        Call `secret` whenever you need the value, and do not cache it. Pass it to programs in a file, in the
+        environment or on stdin, but never as an argument: every user can see a program's arguments.
 
-        From then on, the resource host hides the value in logs and failure texts, also in those of programs that start
-        later. In the form ENVIRONMENT, it hides the value of each entry. It cannot hide what you compute from a secret.
+        From then on, the resource host masks the value in logs and failure messages, including those of programs
+        started later. For the form ENVIRONMENT, it masks the value of each entry. It cannot mask values derived from a
+        secret.
         """
         ...
 
@@ -144,7 +144,7 @@ class Context(Protocol):
 
     @property
     def addresses(self) -> Addresses:
-        """Return the facility for the resource's service addresses."""
+        """Return the facility for the resource's virtual IPs."""
         ...
 
     @property
@@ -169,53 +169,53 @@ class Context(Protocol):
 
     @property
     def authority(self) -> Authority:
-        """Return the facility that gives the replicas of the resource their certificates."""
+        """Return the facility that issues TLS certificates to the resource's replicas."""
         ...
 
     async def wait_until_ready(self) -> None:
         """Wait until a program of the resource has reported to the cluster that it is ready (`PUT /v1/ready`).
 
-        Raise ResourceFailed if a program reports a failure instead. The end of a program does not end this call.
+        Raise ResourceFailed if a program reports a failure instead. The call keeps waiting if a program exits.
         """
         ...
 
     async def wait_until_finished(self, limit_ms: int) -> None:
-        """Tell the programs of the resource that the resource is about to stop, and give them time to finish.
+        """Notify the resource's programs that it is about to stop, and give them time to finish.
 
-        Return when a program reports that it has finished (`PUT /v1/finished`), or after `limit_ms`. Return at once if
-        no program has asked for the notice (`GET /v1/stopping`).
+        Return when a program reports that it has finished (`PUT /v1/finished`), or after `limit_ms`. Return immediately
+        if no program has subscribed to the notification (`GET /v1/stopping`).
         """
         ...
 
     def log(self, text: str, *, level: LogLevel = "info") -> None:
-        """Write one line to the cluster log. The line is cut after 500 characters."""
+        """Write one line to the cluster log. The line is truncated to 500 characters."""
         ...
 
     def report_progress(self, detail: str = "", step: int = 0) -> None:
-        """Report progress of a long call. The report restarts the pending timeout and the deadlock timeout.
+        """Report the progress of a long call. This resets the pending timeout and the deadlock timeout.
 
-        A report with the same `detail` and `step` as the last one does not count. So a call that hangs in a loop is
-        ended. `step` is any number that changes while the work goes on, such as the bytes that were copied.
+        A report with the same `detail` and `step` as the last one does not count, so a call that is stuck in a loop
+        still times out. `step` is any number that changes as the work proceeds, such as the bytes copied.
         """
         ...
 
     def report_failure(self, kind: Failure, detail: str) -> None:
-        """Report at once, from any task, that the resource failed while it was online.
+        """Report that the resource has failed while online. Any task may call this.
 
-        A failure of the kind *general* or *network_loss* ends the resource: its state becomes Failed, and `terminate`
-        is called. After a failure of the kind *embedded* the resource runs on, and `embedded_failure_action` decides
-        what happens. A *transient* failure is one that a client has caused: it ends the resource, but its restart does
-        not count. In the first 5 s online, it is *general*. If the resource is not online, the report is ignored.
+        After a *general* or *network_loss* failure, the state becomes Failed and `terminate` is called. After an
+        *embedded* failure, the resource keeps running, and `embedded_failure_action` decides what happens. A
+        *transient* failure is one caused by a client: it stops the resource, but the restart is not counted. In the
+        first 5 s online, it counts as *general*. If the resource is not online, the report is ignored.
         """
         ...
 
     def suspect_failure(self, detail: str) -> None:
-        """Report at once, from any task, a possible failure while the resource is online.
+        """Report a possible failure while the resource is online. Any task may call this.
 
-        After this report, the host calls `is_alive`. `suspect_failure` is for types that detect failures themselves. If
-        such a type detects every failure (`watches_itself` in the manifest), the host never calls `looks_alive`. If the
-        resource is just coming online, the host calls `is_alive` as soon as the resource is online. If the resource is
-        neither online nor coming online, the report is ignored.
+        The host then calls `is_alive`. This is for types that detect failures themselves. If a type detects every
+        failure (`watches_itself` in the manifest), the host never calls `looks_alive`. If the resource is still
+        starting, the host calls `is_alive` as soon as it is online. If it is neither online nor starting, the report is
+        ignored.
         """
         ...
 
@@ -224,23 +224,23 @@ class Context(Protocol):
         ...
 
     def report_found(self, what: str) -> None:
-        """Report that a part of the resource already runs, but that this instance has not started it.
+        """Report that part of the resource is already running, although this instance did not start it.
 
-        The report appears in the status of the resource and as an event.
+        The report appears in the resource's status and as an event.
         """
         ...
 
     def lock(self, reason: str) -> None:
-        """Forbid that the resource is brought online, taken offline or moved, for example during a snapshot.
+        """Block requests to start, stop or move the resource, for example during a snapshot.
 
-        While the resource is locked, the cluster refuses these requests, but still handles failures and lost nodes. The
-        lock ends with `unlock`, or when nothing of the resource runs any more. The lock is not stored. If the resource
+        While the resource is locked, the cluster rejects these requests, but still handles failures and lost nodes. The
+        lock is released by `unlock`, or when nothing of the resource is running. It is not persisted. If the resource
         is offline, `lock` does nothing (behaviours 03 §14.1).
         """
         ...
 
     def unlock(self) -> None:
-        """Allow again that the resource is brought online, taken offline and moved."""
+        """Release the lock, so that the resource can be started, stopped and moved again."""
         ...
 
 
@@ -260,11 +260,11 @@ class ResourceType(ABC):
         return msgspec.convert(dict(self.context.properties), kind)
 
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has what the resource needs, before somebody creates the resource.
+        """Run preflight checks on this node before the resource is created.
 
-        A process of its own calls only this method. People wait for the answer, so be quick: after one or two seconds,
-        the process is killed. Change nothing: the facilities of the context find interfaces, addresses, disks and
-        units, and refuse everything else. Secrets are not set.
+        A separate process calls only this method. The user is waiting, so be quick: the process is killed after one or
+        two seconds. Change nothing: the context's facilities can look up interfaces, addresses, disks and units, but
+        reject everything else. Secrets are not set.
         """
         return ()
 
@@ -280,19 +280,19 @@ class ResourceType(ABC):
         return
 
     async def prepare(self) -> None:
-        """Prepare for a possible `online` on this node: do what is harmless and saves time later.
+        """Prepare for a possible `online` on this node, with work that is harmless and saves time later.
 
-        The host only logs an error of `prepare`.
+        The host only logs errors from `prepare`.
         """
         return
 
     async def probe(self) -> str:
-        """Return a description of a part of the resource that runs here, but that this instance has not started.
+        """Describe any part of the resource that is running here, although this instance did not start it.
 
-        Return "" if no such part runs, or if that is not known. The host calls `probe` before the first `online` under
-        each assignment. `probe` delays a takeover, so be quick, look only at this node, and start nothing. `online`
-        detects parts that run on other machines of the network (`Context.report_found`). Raise CannotComeOnlineHere if
-        `probe` cannot decide whether a part runs. The host then does not call `online`.
+        Return "" if there is none, or if that is unknown. The host calls `probe` before the first `online` of each
+        assignment. `probe` delays a failover, so be quick, check only this node, and start nothing. Parts on other
+        machines are for `online` to detect (`Context.report_found`). Raise CannotComeOnlineHere if it is impossible to
+        tell whether a part is running. The host then does not call `online`.
         """
         return ""
 
@@ -304,7 +304,7 @@ class ResourceType(ABC):
         await self.online()
 
     async def end_found(self) -> None:
-        """End the running part that `probe` found. An error means that this part cannot be ended.
+        """Stop the running part that `probe` found. Raise an error if it cannot be stopped.
 
         After `end_found`, the host calls `online`.
         """
@@ -323,55 +323,55 @@ class ResourceType(ABC):
 
     @abstractmethod
     async def terminate(self) -> None:
-        """Stop the resource at once, in any state.
+        """Stop the resource forcibly and immediately, in any state.
 
         Return when no part of the resource is left. Do nothing if the resource is offline.
         """
 
     async def renamed(self, former: str) -> None:
-        """Handle a new name of the resource (`context.name`).
+        """Called after the resource has been renamed. The new name is `context.name`.
 
-        `renamed`, `leaving_group`, `joining_group`, `dependency_added` and `dependency_removed` are notices about a
-        change that was already made. A notice cannot prevent the change, and the host only logs its errors. Every node
-        on which the resource is open gets the notices, at the latest before the resource is brought online there.
-        Notices that occur while the type is not loaded are lost.
+        `renamed`, `leaving_group`, `joining_group`, `dependency_added` and `dependency_removed` are notifications of
+        changes that have already happened. They cannot prevent the change, and the host only logs their errors. Every
+        node on which the resource is open gets them, at the latest before the resource is started there. Notifications
+        are lost while the type is not loaded.
         """
         del former
 
     async def leaving_group(self, group: str) -> None:
-        """Handle that the resource has left the group `group`.
+        """Called after the resource has left `group`.
 
         The host calls `joining_group` next. The resource is offline when it changes its group.
         """
         del group
 
     async def joining_group(self, group: str) -> None:
-        """Handle that the resource belongs to the group `group` now."""
+        """Called after the resource has joined `group`."""
         del group
 
     async def dependency_added(self, resource_id: str, name: str) -> None:
-        """Handle that the resource now also depends on the resource `name`."""
+        """Called after the resource has gained a dependency on the resource `name`."""
         del resource_id, name
 
     async def dependency_removed(self, resource_id: str, name: str) -> None:
-        """Handle that the resource does not depend on the resource `name` any more.
+        """Called after the dependency on the resource `name` has been removed.
 
         The resource `name` may have been deleted.
         """
         del resource_id, name
 
     async def deleted(self) -> None:
-        """Delete what the resource has created for itself, because the resource was deleted.
+        """Clean up what the resource has created, after the resource has been deleted.
 
-        The deleted resource is offline, and the host calls `close` next. Only the node that owned the group gets the
-        notice `deleted`. If the type has the characteristic DELETE_REQUIRES_ALL_NODES, every node gets this notice.
+        The resource is offline, and the host calls `close` next. Only the node that owned the group gets this
+        notification. If the type has the characteristic DELETE_REQUIRES_ALL_NODES, every node gets it.
         """
         return
 
     async def looks_alive(self) -> bool:
         """Return False if a quick health check finds a possible failure.
 
-        If in doubt, return False: the host then calls `is_alive` at once.
+        If in doubt, return False: the host then calls `is_alive` immediately.
         """
         return await self.is_alive()
 
@@ -379,11 +379,11 @@ class ResourceType(ABC):
     async def is_alive(self) -> bool:
         """Return False only if a thorough health check shows that the resource has failed.
 
-        To say why, raise ResourceFailed instead. Its text appears in the state of the resource.
+        To give a reason, raise ResourceFailed instead. Its message appears in the resource's state.
         """
 
     async def control(self, verb: str, body: Json) -> Json:
-        """Carry out an operation that only this type has, and return its result.
+        """Execute a type-specific operation, and return its result.
 
         Raise UnknownVerb if the type has no operation `verb`, or ResourceProblem if the operation fails.
         """

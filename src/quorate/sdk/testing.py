@@ -27,16 +27,16 @@ from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import Failure, ResourceFailed, ResourceType
 
 CHECK_LIMIT_S: Final = 10.0
-"""The longest time for the calls of one check. In memory, nothing needs time."""
+"""The timeout for the calls of one check. The in-memory facilities respond instantly."""
 BLOCK_LIMIT_S: Final = CHECK_LIMIT_S + 2.0
-"""After this time, code that does not return control is interrupted."""
+"""The time after which code that blocks the event loop is interrupted."""
 
 T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The result of a test's calls: the state of the node, the last answer or error, and what the type reported."""
+    """The result of a test's calls: the node's state, the last return value or error, and what the type reported."""
 
     world: World
     answer: object = None
@@ -48,7 +48,7 @@ class Outcome:
 
     @property
     def words(self) -> str:
-        """Return the result in words, for the author of the type."""
+        """Return a description of the result for the author of the type."""
         if self.problem is not None:
             return f"raised {type(self.problem).__name__}: {self.problem}"
         world = self.world
@@ -68,24 +68,23 @@ class Outcome:
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One rule for resource types, and how the type broke it. `fault` is empty if the type obeys the rule."""
+    """The result of checking one rule. `fault` describes the violation, and is empty if the type passed."""
 
     rule: str
     fault: str
 
 
 class ConformanceFailure(AssertionError):
-    """Raised if a type breaks its contract. The text has one line for every check that failed."""
+    """Raised if a type breaks its contract. The message has one line for each failed check."""
 
 
 async def run_calls(
     kind: type[ResourceType], properties: Mapping[str, PropertyValue], world: World, *calls: str
 ) -> Outcome:
-    """Call the methods in `calls` on one new instance, in this order, until one raises an error.
+    """Call the methods in `calls` on one new instance, in order, until one raises an error.
 
-    Return the result of the calls. The call `lose` ends all programs and addresses, as if somebody had ended them
-    outside of the cluster. Missing properties get the defaults of the manifest. Raise Refused if the properties are
-    wrong.
+    Return the outcome. The pseudo-call `lose` kills all programs and removes all addresses, simulating outside
+    interference. Missing properties get the manifest's defaults. Raise Refused if the properties are invalid.
     """
     secrets = secret_values(kind.manifest, properties)
     context = MemoryContext(complete_properties(kind.manifest, properties), world, secrets)
@@ -125,7 +124,7 @@ async def run_checks(kind: type[ResourceType], properties: Mapping[str, Property
     """Run every conformance check for a resource type, and return the results.
 
     With these properties, a resource of the type must be able to come online in `World()`. Raise Refused if the
-    properties are wrong.
+    properties are invalid.
     """
     manifest_faults = "; ".join(problem.what for problem in check_manifest(kind.manifest))
     checks = [
@@ -151,7 +150,7 @@ def _method_faults(kind: type[ResourceType]) -> Iterator[str]:
 
 
 class _NoReturn(Exception):
-    """Raised if a method of a type did not return in time, so that further checks would only take time."""
+    """Raised if a type's method timed out, so that further checks would only waste time."""
 
     def __init__(self, rule: str, what: str) -> None:
         super().__init__(what)
@@ -159,12 +158,12 @@ class _NoReturn(Exception):
 
 
 class Blocked(BaseException):
-    """Raised in code that has blocked the process for too long, also if this code handles every `Exception`."""
+    """Raised in code that has blocked the process for too long. `except Exception` does not catch it."""
 
 
 @contextlib.contextmanager
 def end_if_blocked(limit_s: float) -> Iterator[None]:
-    """Raise Blocked in the code of this context if it does not end within the limit. Works in the main thread only."""
+    """Raise Blocked inside the `with` block if it runs for longer than `limit_s`. Works only in the main thread."""
 
     def interrupt(*_: object) -> NoReturn:
         raise Blocked
@@ -182,7 +181,7 @@ def end_if_blocked(limit_s: float) -> Iterator[None]:
 
 
 async def _in_time(rule: str, calls: str, work: Awaitable[T]) -> T:
-    """Return the result of `work`. Raise _NoReturn if it takes too long, or blocks."""
+    """Await `work` and return its result. Raise `_NoReturn` if it times out or blocks the event loop."""
     try:
         with end_if_blocked(BLOCK_LIMIT_S):
             async with asyncio.timeout(CHECK_LIMIT_S):

@@ -1,1 +1,1 @@
-"""What a resource host offers to resource types: processes, addresses, mounts, units and more."""
+"""The facilities that a resource host offers to resource types: processes, addresses, mounts, units and more."""

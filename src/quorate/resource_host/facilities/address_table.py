@@ -1,8 +1,8 @@
-"""Keep the service addresses of one resource host on their interfaces, and notice when the kernel loses one.
+"""Keep a resource host's virtual IPs on their interfaces, and detect when one is lost.
 
-The kernel removes an address at the end of its lifetime. The watchdog thread extends this time while the lease is
-valid, so the address stays even if the event loop is blocked. If the whole resource host has ended or hangs, the kernel
-removes the address some seconds later. The packet filter blocks the address much earlier, at the end of the lease.
+The kernel removes an address when its lifetime expires. The watchdog thread renews the lifetime while the lease is
+valid, so the address stays even if the event loop is blocked. If the whole resource host exits or hangs, the kernel
+removes the address a few seconds later. The packet filter blocks it much earlier, when the lease expires.
 """
 
 from __future__ import annotations
@@ -32,15 +32,15 @@ from quorate.wire.lease_page import address_lifetime_s
 
 PROLONG_INTERVAL_S: Final = 2.0
 KNOWN_S: Final = 0.2
-"""At least so many seconds, the interfaces and addresses that the kernel has listed count as current."""
+"""The minimum TTL of the cached interfaces and addresses."""
 READING_SHARE: Final = 0.05
-"""The largest part of its time that a node spends on reading them. With hundreds of addresses, that takes long."""
+"""The maximum fraction of time spent refreshing that cache, which is slow with hundreds of addresses."""
 
 
 class AddressTable:
-    """Adds, extends and removes the addresses of one resource host.
+    """Adds, renews and removes the addresses of one resource host.
 
-    The sockets to the kernel are opened at the first use, because most resource hosts have no address.
+    The netlink sockets are opened on first use, because most resource hosts have no address.
     """
 
     def __init__(self, guard_table: str | None) -> None:
@@ -49,7 +49,7 @@ class AddressTable:
         self._route: RouteSocket | None = None
         self._news: NetworkChangeSocket | None = None
         self._held: dict[InterfaceAddress, Callable[[str], object]] = {}
-        self._lock = threading.Lock()  # the watchdog thread must not extend an address that the loop is deleting
+        self._lock = threading.Lock()  # the watchdog thread must not renew an address that the loop is deleting
         self._prolonged_s = 0.0
         self._lifetime_s = int(address_lifetime_s(0.0))
         self.neighbours = Neighbours()
@@ -73,14 +73,14 @@ class AddressTable:
         return [route for route in self._static_routes if route.source == address]
 
     def restore(self, routes: tuple[StaticRoute, ...]) -> None:
-        """Add the routes of an address that has returned. Raises OSError."""
+        """Re-add the routes of an address that has been restored. Raises OSError."""
         restore_routes(routes)
         self._static_routes += [route for route in routes if route not in self._static_routes]
 
     def _read_again(self) -> None:
-        """Ask the kernel for all routes, interfaces and addresses, unless the last answer is still current.
+        """Reload all routes, interfaces and addresses from the kernel, unless the cache is still fresh.
 
-        A node can have hundreds of addresses that come online or are checked together.
+        A node can have hundreds of addresses that come online or are checked at the same time.
         """
         began_s = boot_time_s()
         if began_s >= self._known_until_s:
@@ -107,12 +107,12 @@ class AddressTable:
             raise HoldRefused(str(problem)) from problem
 
     def add(self, address: InterfaceAddress, on_loss: Callable[[str], object]) -> None:
-        """Add an address to its interface, and watch it. Raises OSError."""
+        """Add an address to its interface, and monitor it. Raises OSError."""
         if self._news is None:
             self._news = NetworkChangeSocket(self._handle_news)
             asyncio.get_running_loop().add_reader(self._news.fileno(), self._news.read)
         with self._lock:
-            with contextlib.suppress(OSError):  # only for IPv4; without it, lost addresses come online again
+            with contextlib.suppress(OSError):  # IPv4 only; without it, lost addresses are re-added
                 self._routes().keep_secondaries(address.interface_index)
             self._routes().add_address(address, self._lifetime_s)
             self._held[address] = on_loss
@@ -133,10 +133,7 @@ class AddressTable:
         return address in self._held
 
     def refresh(self, now_s: float, lease_left_s: float) -> None:
-        """Extend the lifetimes of the addresses if the lease is valid.
-
-        The watchdog thread calls this function regularly.
-        """
+        """Renew the lifetimes of the addresses if the lease is valid. The watchdog thread calls this periodically."""
         self._lifetime_s = int(address_lifetime_s(lease_left_s))
         if not lease_left_s or not self._held or now_s < self._prolonged_s + PROLONG_INTERVAL_S:
             return

@@ -1,11 +1,10 @@
-"""Add and remove the IP addresses of resources. A resource type uses this module as `context.addresses`.
+"""Add and remove the virtual IPs of resources. A resource type uses this module as `context.addresses`.
 
-Before the resource host adds an address to an interface, it checks the lease. Then it registers the address with the
-sentinel and protects it with the packet filter. `resource_host.facilities.processes` starts programs in a similar
-order.
+Before it adds an address to an interface, the resource host checks the lease, registers the address with the sentinel,
+and protects it with the packet filter. `resource_host.facilities.processes` starts programs in a similar order.
 
-systemd-networkd and NetworkManager remove addresses that they do not know, and a link can be lost for a moment. Then
-the address is added again in the same order, and the resource notices nothing (decision 0217).
+systemd-networkd and NetworkManager remove addresses that they do not know, and a link can go down briefly. The address
+is then re-added in the same order, transparently to the resource (decision 0217).
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -37,28 +36,27 @@ from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, Hol
 from quorate.wire.holdings import AddressHolding
 
 ANNOUNCE_INTERVAL_S: Final = 60.0
-"""An address is announced this often, because a neighbour can have learned a wrong machine without any sign here."""
+"""The interval between announcements. A neighbor may have learned a wrong MAC address without any sign here."""
 RESTORE_PAUSE_S: Final = 0.1
-"""The pause before each attempt to add an address again. A network manager ends its own changes in this time."""
+"""The delay before each attempt to re-add an address. It lets a network manager finish its own changes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Watch:
-    """Says how an address that the resource has added is restored."""
+    """How to restore an address that the resource has added."""
 
     on_loss: Callable[[str], None]
     wait_s: float
     has_own_address: bool
-    """True if the interface had an address of the node in the same subnet.
+    """True if the interface had one of the node's own addresses in the same subnet.
 
-    This address must return first. Otherwise the node would use the service address for its own connections.
-    """
+    That address must come back first. Otherwise the node would use the virtual IP for its own connections."""
     routes: tuple[StaticRoute, ...] = ()
     """The routes that had the address as their source at its last health check. The kernel deletes them with it."""
 
 
 class HostedAddresses(Addresses):
-    """Adds and removes the IP addresses of one resource."""
+    """Adds and removes the virtual IPs of one resource."""
 
     def __init__(
         self,
@@ -70,7 +68,7 @@ class HostedAddresses(Addresses):
         on_wait: Callable[[bool], None] = lambda _: None,
         outages: Outages | None = None,
     ) -> None:
-        """`on_wait` is told if any address waits to be added again, each time that this may have changed."""
+        """`on_wait` is called with whether any address is waiting to be re-added, whenever that may have changed."""
         self._on_wait = on_wait
         self._outages = outages or Outages()
         self._resource_id = resource_id
@@ -79,7 +77,7 @@ class HostedAddresses(Addresses):
         self._lease_is_valid = lease_is_valid
         self._log = log
         self._registered: dict[ServiceAddress, AddressHolding] = {}
-        """Each holding has the present index of the interface. An interface that is created again gets another one."""
+        """Each handle has the interface's current index, which changes if the interface is recreated."""
         self._watches: dict[ServiceAddress, _Watch] = {}
         self._restorations: dict[ServiceAddress, asyncio.Task[None]] = {}
         self._announcements: dict[ServiceAddress, asyncio.Task[None]] = {}
@@ -112,7 +110,7 @@ class HostedAddresses(Addresses):
     async def probe(self, address: ServiceAddress, limit_ms: int) -> str | None:
         table = self._address_table
         try:
-            # Linux answers for an address on all its interfaces, and two of them can be on the same switch.
+            # Linux answers ARP for an address on all its interfaces, and two of them can be on the same switch.
             own = [link.hardware_address for link in table.links()] if table.holds(self._on_interface(address)) else []
             return await table.neighbours.probe(address.interface_name, address.address, limit_ms, own)
         except OSError as problem:
@@ -191,7 +189,7 @@ class HostedAddresses(Addresses):
         index = self._registered.get(address, address).interface_index
         return InterfaceAddress(index, address.address, address.prefix_length)
 
-    # ---------------------------------------------------------------- short faults
+    # ---------------------------------------------------------------- transient faults
 
     def _save_routes(self, address: ServiceAddress) -> None:
         is_watched = address in self._watches and address not in self._restorations
@@ -200,7 +198,7 @@ class HostedAddresses(Addresses):
             self._watches[address] = replace(self._watches[address], routes=routes)
 
     def _restore_soon(self, address: ServiceAddress, why: str) -> bool:
-        """Begin to add an address again. Return False if the resource has not added it, or has lost it for good."""
+        """Start re-adding an address. Return False if the resource has not added it, or has lost it permanently."""
         if address in self._watches and address not in self._restorations:
             work = self._restore(address, self._watches[address], why)
             self._restorations[address] = start_task(work, f"restore {address.address}")
@@ -226,7 +224,7 @@ class HostedAddresses(Addresses):
         self._on_wait(bool(self._restorations))
 
     async def _add_again(self, address: ServiceAddress, watch: _Watch) -> str:
-        """Add an address to the interface with the same name. Return why this is not possible now, or ""."""
+        """Re-add an address to the interface with the same name. Return why that is not possible now, or ""."""
         name = address.interface_name
         try:
             link = next((link for link in self._address_table.links() if link.name == name), None)
@@ -235,12 +233,12 @@ class HostedAddresses(Addresses):
             subnet = self._in_subnet(address, link.index)
             if watch.has_own_address and all(map(self._address_table.holds, subnet)):
                 return f"network interface {name} has lost its addresses in this subnet"
-            # The kernel uses the first IPv4 address of a subnet for the node's own connections.
+            # The kernel uses the primary (first) IPv4 address of a subnet for the node's own connections.
             earlier = itertools.takewhile(self._address_table.holds, subnet)
             comes_first = watch.has_own_address and "." in address.address and self._on_interface(address) in earlier
             if comes_first or link.index != self._on_interface(address).interface_index:
                 await self._release(address)
-            # The sentinel removes addresses, too. It is asked again, because it refuses from that moment on.
+            # The sentinel removes addresses too, and refuses them from then on. So register the address again.
             await self._protect(address, link.index)
             self._add(address)
             self._address_table.restore(watch.routes)
@@ -249,11 +247,11 @@ class HostedAddresses(Addresses):
         return ""
 
     def _in_subnet(self, address: ServiceAddress, interface_index: int) -> list[InterfaceAddress]:
-        """Return the addresses of an interface whose subnet contains this address, in the order of the kernel."""
+        """Return an interface's addresses whose subnet contains this address, in the kernel's order."""
         found = (one for one in self._address_table.addresses() if one.interface_index == interface_index)
         return [one for one in found if _is_near(address.address, one)]
 
-    # ---------------------------------------------------------------- interfaces and neighbours
+    # ---------------------------------------------------------------- interfaces and neighbors
 
     def _own_addresses(
         self, links: dict[int, Link], address: str, prefix_length: int, network: str
@@ -293,5 +291,5 @@ def _cancel(tasks: dict[ServiceAddress, asyncio.Task[None]], address: ServiceAdd
 
 
 def _is_near(address: str, own: InterfaceAddress) -> bool:
-    """Return True if an address is in the subnet of an address of this node."""
+    """Return True if an address is in the subnet of one of this node's addresses."""
     return ipaddress.ip_address(address) in ipaddress.ip_network((own.address, own.prefix_length), strict=False)

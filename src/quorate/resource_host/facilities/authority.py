@@ -1,7 +1,7 @@
-"""Derives the certificate authority of a resource from a key that all nodes share (decision 0225).
+"""Derives a resource's CA from a key that all nodes share (decision 0225).
 
-That key is the heartbeat key. Only root on a node can read it, and its file says at each step of a replacement what the
-node uses (the first key) and what it accepts (all keys).
+That key is the heartbeat key. Only root on a node can read it. At each step of a key rotation, its file says which key
+the node uses (the first) and which it accepts (all).
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -18,13 +18,13 @@ from quorate.sdk.authority import Authority, Credentials, NoCredentials
 
 
 class DerivedAuthority(Authority):
-    """The authority of one resource, as one node has it."""
+    """One node's view of a resource's CA."""
 
     def __init__(self, resource_id: str, node: str, read_keys: Callable[[], bytes]) -> None:
-        """`read_keys` returns the content of the file with the heartbeat keys, or raises OSError."""
+        """`read_keys` returns the contents of the heartbeat key file, or raises OSError."""
         self._resource_id, self._node, self._read_keys = resource_id, node, read_keys
         self._made: dict[str, tuple[bytes, Credentials]] = {}
-        """The newest credentials for each common name, with the keys from which they were made."""
+        """The cached credentials for each common name, with the keys from which they were derived."""
 
     @override
     async def credentials(self, common_name: str) -> Credentials:
@@ -39,9 +39,9 @@ class DerivedAuthority(Authority):
         return self._made[common_name][1]
 
     def _make(self, keys: bytes, common_name: str) -> Credentials:
-        from quorate.adapters import pki  # it takes 10 MB, and most hosts never need it
+        from quorate.adapters import pki  # the import costs 10 MB, and most hosts never need it
 
-        # The shared key is the message here. So no code that uses it as the key of an HMAC can reveal a result.
+        # The shared key is the HMAC message here, so no code that uses it as an HMAC key can reveal a result.
         purpose = f"quorate-resource-{self._resource_id}".encode()
         starts = range(0, len(keys), HEARTBEAT_KEY_BYTES)
         roots = [hmac.digest(purpose, keys[at : at + HEARTBEAT_KEY_BYTES], "sha256") for at in starts]

@@ -1,7 +1,7 @@
-"""Find the block device that a name means: a path, `UUID=…` or `LABEL=…`.
+"""Resolve a path, `UUID=…` or `LABEL=…` to a block device.
 
-The disks themselves are asked for their UUID and label, and not udev. Its links below /dev/disk are missing if another
-node has made the file system, and they lead to any of several disks with the same name.
+UUIDs and labels are read from the disks themselves, not from udev. Its symlinks in /dev/disk are missing if another
+node created the file system, and point to an arbitrary disk if several have the same name.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ from quorate.files.paths import locate_file
 from quorate.runtime.child_programs import ChildProgram
 
 SEARCH_LIMIT_S: Final = 10.0
-"""Seconds in which all disks of the machine must have told their names."""
+"""The timeout for blkid to scan all disks."""
 _NOT_FOUND: Final = 2
 """The exit status of blkid if no disk has the name."""
 
 
 async def find_device(name: str) -> str:
-    """Return the path that the kernel uses for a block device.
+    """Return the kernel's path for a block device.
 
-    Raises FileNotFoundError if this machine has no such device now, and OSError for other problems: a link of an
-    ordinary user, or several disks with this name.
+    Raises FileNotFoundError if this machine has no such device now, and OSError for other problems: a symlink that an
+    unprivileged user controls, or several disks with this name.
     """
     found = await _devices_with(name) if name.startswith(TAGS) else [name]
     if not found:
@@ -39,7 +39,7 @@ async def find_device(name: str) -> str:
 
 
 async def _devices_with(tag: str) -> list[str]:
-    """Return the devices with this UUID or label, except those that are only a part of another device."""
+    """Return the devices with this UUID or label, except those that are components of another device."""
     command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
     ended = await ChildProgram(command, limit_s=SEARCH_LIMIT_S).run()
     if ended.status is None:
@@ -51,6 +51,6 @@ async def _devices_with(tag: str) -> list[str]:
 
 
 def _is_part(device: str) -> bool:
-    """Return True if another device is built on this one, as on a path of a multipath disk or on a disk of a mirror."""
+    """Return True if another device is stacked on this one, as on a multipath path or a mirror leg."""
     number = device_number(device)
     return any(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").glob("holders/*"))

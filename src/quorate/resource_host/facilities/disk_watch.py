@@ -1,6 +1,6 @@
-"""Notice a block device that hangs without an error (decision 0284).
+"""Detect a block device that hangs without reporting an error (decision 0284).
 
-The watch writes nothing. It reads one block, and looks at the kernel's counters for the writes of others. Both are
+The monitor writes nothing. It reads one block, and checks the kernel's counters for other processes' writes. Both are
 needed: the kernel does not count requests that wait for a path, and a disk can still read while its writes hang.
 """
 
@@ -19,22 +19,22 @@ from quorate.runtime.tasks import start_supervised, start_task
 
 INTERVAL_S: Final = 5.0
 READ_LIMIT_S: Final = 7 * 86_400.0
-"""Longer than any timeout. A program that waits for a disk cannot be killed anyway."""
+"""Longer than any timeout. A process that is blocked on a disk cannot be killed anyway."""
 _WRITES_DONE: Final = (4, 11, 15)
-"""The fields for writes, discards and flushes in the file `stat` of a device (block/stat.rst of the kernel)."""
+"""The fields for completed writes, discards and flushes in a device's `stat` file (the kernel's block/stat.rst)."""
 
 
 class DiskWatch:
-    """Watches one device until `stop`. `on_hang` gets the reason each time that the device begins to hang."""
+    """Monitors one device until `stop`. `on_hang` is called with the reason whenever the device starts to hang."""
 
     def __init__(self, path: str, timeout_s: float, outages: Outages, on_hang: Callable[[str], None]) -> None:
         self.hang = ""
-        """Says that the device hangs. Empty while it works."""
+        """A message while the device hangs, or "" while it works."""
         self._path, self._timeout_s, self._outages, self._on_hang = path, timeout_s, outages, on_hang
         self._task = start_supervised(f"watch {path}", self._run)
 
     async def stop(self) -> None:
-        """End the watch. Afterwards it does not have the device open, unless the device hangs."""
+        """Stop monitoring. Afterwards the device is no longer held open, unless it hangs."""
         self._task.cancel()
         await asyncio.wait({self._task})
 
@@ -49,7 +49,7 @@ class DiskWatch:
                     waited_s, self.hang = 0.0, ""
                     read = start_task(self._read(), f"read {self._path}")
                 else:
-                    waited_s += interval_s  # a pause of this process counts only once
+                    waited_s += interval_s  # a stall of this process counts as only one interval
                 former = writes
                 if waited_s >= self._timeout_s and not self.hang and not self._outages.excuses(boot_time_s()):
                     self.hang = f"the disk {self._path} hangs: it has not answered for {self._timeout_s:g} s"
@@ -59,13 +59,13 @@ class DiskWatch:
             await asyncio.wait({read})
 
     async def _read(self) -> None:
-        """Read past the cache. An error is an answer, too: the kernel reports it to the users of the disk."""
+        """Read one block with O_DIRECT. An error counts as a response: the kernel reports it to the disk's users."""
         words = ("dd", f"if={self._path}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1")
         with contextlib.suppress(OSError):
             await ChildProgram(words, limit_s=READ_LIMIT_S).run()
 
     def _finished_writes(self) -> int | None:
-        """Return how many writes the device has finished, or None if no write is under way."""
+        """Return how many writes the device has completed, or None if no write is in flight."""
         folder = Path("/sys/class/block", Path(self._path).name)
         with contextlib.suppress(OSError):
             if int((folder / "inflight").read_text().split()[1]):

@@ -1,11 +1,10 @@
-"""Tell the sentinel which processes and addresses the resources of this resource host use (design §2).
+"""Register with the sentinel the handles (processes and addresses) of this host's resources (design §2).
 
-The sentinel keeps a list of them. The resource host asks the sentinel before it starts a process or adds an address,
-and reports when the process or address no longer exists. If the sentinel does not answer, the resource host does not
-start the process or add the address.
+The resource host registers a process or address before starting or adding it, and releases the handle once it is gone.
+If the sentinel does not respond, the process is not started and the address is not added.
 
-The resource host connects to the sentinel at the first request, and again if the connection is lost. Over a new
-connection, it first reports all its processes and addresses, so that a restarted sentinel also knows them.
+The resource host connects to the sentinel on the first request, and reconnects if the connection is lost. On a new
+connection, it first re-registers all its handles, so that a restarted sentinel knows them too.
 """
 
 from __future__ import annotations
@@ -21,26 +20,24 @@ from quorate.sdk.facilities import HoldRefused
 from quorate.wire.holdings import Answer, BadHoldingMessage, Holding, LineSplitter, Register, Release, encode
 
 ANSWER_LIMIT_S: Final = 0.5
-"""Seconds in which the sentinel must answer. Normally it answers in a millisecond.
+"""The timeout for the sentinel's response, which normally takes a millisecond.
 
-If the sentinel does not answer any more, the lease ends soon afterwards.
-"""
+If the sentinel stops responding, the lease expires soon afterwards."""
 ANSWERS_BYTES: Final = 1 << 16
-"""The answers that are read at once. If hundreds of addresses come online together, each round of the event loop takes
-long. So all answers must be read in few rounds."""
+"""The read buffer size. If hundreds of addresses come online together, each event loop iteration is slow, so all
+responses must be read in a few iterations."""
 _LOOKS: Final = 5
-"""How often the resource host looks for an answer within this limit.
+"""The number of slices into which the timeout is divided.
 
-On a busy machine, the resource host may not run for a while, although the answer has come long ago. Such a while counts
-as one look.
-"""
+On a busy machine, the resource host may stall although the response arrived long ago. Such a stall uses up only one
+slice."""
 
 
 T = TypeVar("T")
 
 
 class HoldingsClient:
-    """Registers and releases processes and addresses at the sentinel.
+    """Registers and releases processes and addresses with the sentinel.
 
     If `path` is None, as in tests, every request is granted without a sentinel.
     """
@@ -58,7 +55,7 @@ class HoldingsClient:
     async def register(self, resource_id: str, holding: Holding) -> None:
         """Register a process or address with the sentinel before it is started or added.
 
-        Raises HoldRefused if the sentinel refuses the request, or does not answer in time.
+        Raises HoldRefused if the sentinel refuses the request, or does not respond in time.
         """
         if self._path is None:
             return
@@ -68,9 +65,9 @@ class HoldingsClient:
         self._held[resource_id, holding] = None
 
     async def release(self, resource_id: str, holding: Holding) -> None:
-        """Tell the sentinel that a process or address no longer exists.
+        """Notify the sentinel that a process or address no longer exists.
 
-        If the sentinel does not answer, it learns that from the next connection, or from its own check.
+        If the sentinel does not respond, it finds out from the next connection, or from its own check.
         """
         if self._path is None:
             return

@@ -1,11 +1,12 @@
 """Mount and release the file systems of a resource. A resource type uses this module as `context.mounts`.
 
-Before the resource host mounts a device, it checks the lease and registers the device with the sentinel. The device is
-released only when this node can open it exclusively. `umount --lazy` is never used: it only hides a file system, to
-which programs go on writing.
+Before it mounts a device, the resource host checks the lease and registers the device with the sentinel. The device
+counts as released only when this node can open it exclusively. `umount --lazy` is never used: it only hides a file
+system, to which programs keep writing.
 
-An ordinary user may own a folder above the mount point. With a link, this user could have the disk mounted on a folder
-of the system. So the mount point is opened with `files.paths`, and the file system is mounted on the open folder.
+An unprivileged user may own a parent directory of the mount point, and could use a symlink to have the disk mounted
+over a system directory. So the mount point is opened with `files.paths`, and the file system is mounted on that
+descriptor.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -44,23 +45,23 @@ from quorate.wire.holdings import FileSystemHolding, NetworkFileSystemHolding, R
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
 
 PROGRAM_LIMIT_S: Final = 86_400.0
-"""The last limit for `mount` and `umount`. Usually the time limit of the resource ends them."""
+"""The last-resort timeout for `mount` and `umount`. Normally the resource's own timeout cancels them."""
 ANSWER_LIMIT_S: Final = 5.0
-"""Seconds in which the server of a network file system must answer."""
+"""The timeout for the server of a network file system to respond."""
 CHECK_INTERVAL_S: Final = 0.02
 HANG_CHECK_S: Final = 1.0
 KILL_LIMIT_S: Final = 2.0
-"""Seconds in which killed processes must have ended, before the file system is shut down although they use it."""
+"""How long killed processes may take to exit before the file system is shut down regardless."""
 RELEASE_LIMIT_S: Final = 5.0
-"""Seconds in which the device must be free after the last unmount."""
+"""The timeout for the device to become free after the last unmount."""
 KILL_ROUNDS: Final = 3
-"""How often one stop kills processes that hide a file. Their user can start new ones."""
+"""How many times one stop kills processes that hold a hidden reference. Their user can start new ones."""
 MOST_NAMED: Final = 3
-"""At most so many processes are named in the reason of a failed stop."""
+"""The maximum number of processes that the message of a failed stop names."""
 
 
 class HostedMounts(Mounts):
-    """Mounts the file systems of one resource. `ask` sends a request to the service."""
+    """Mounts the file systems of one resource. `ask` sends a request to the daemon."""
 
     def __init__(
         self,
@@ -72,7 +73,7 @@ class HostedMounts(Mounts):
         on_stuck: Callable[[bool], None] = lambda _: None,
         outages: Outages | None = None,
     ) -> None:
-        """`on_stuck` is told at each `cut` if a disk that hangs prevents it."""
+        """`on_stuck` is called on each `cut` with whether a hung disk prevents it."""
         self._on_stuck, self._outages = on_stuck, outages or Outages()
         self._watch: DiskWatch | None = None
         self._ask = ask
@@ -83,7 +84,7 @@ class HostedMounts(Mounts):
         self._held: dict[str, FileSystemHolding | NetworkFileSystemHolding] = {}
         self._replicated_disks: set[int] = set()
         self._points: dict[str, Path] = {}
-        """For each mount point as the resource names it: the path without links."""
+        """The resolved path (without symlinks) of each configured mount point."""
 
     @override
     async def find(self, name: str) -> str:
@@ -102,8 +103,8 @@ class HostedMounts(Mounts):
             raise DiskTaken(refusal_words(answer))
         if answer.status != DONE.status:
             raise MountFailed(f"the cluster cannot say if another resource has the disk: {refusal_words(answer)}")
-        # The unmount of a file system that an earlier lease has left writes its old superblock. So it must come before
-        # this node takes the reservation of the last owner, with which the disk still refuses this write.
+        # Unmounting a file system that is left from an earlier lease writes its stale superblock. So unmount it before
+        # this node takes over the last owner's reservation, while the disk still rejects that write.
         for device in devices:
             path, holding, mounts = _look_at(device)
             if mounts and all(map(file_systems.was_shut_down, mounts)):
@@ -133,7 +134,7 @@ class HostedMounts(Mounts):
         here = next((mount for mount in mounts if mount.point == self._points.get(point)), None)
         if here is None:
             return f"{device} is not mounted on {point}"
-        if here.options >= {"rw", "ro"}:  # the mount should be written, but the file system cannot be written any more
+        if here.options >= {"rw", "ro"}:  # the mount is read-write, but its superblock has become read-only
             return f"the kernel has made {point} read-only, because {device} has reported errors"
         if file_systems.has_failed(here):
             return f"the kernel has shut down {point}, probably because {device} has reported errors; see dmesg"
@@ -143,13 +144,13 @@ class HostedMounts(Mounts):
     async def answers(self, device: str, point: str) -> bool:
         if not is_network_source(device):
             return True
-        # The kernel can wait for the server without end, so another process asks.
+        # The kernel can wait for the server forever, so query it from a subprocess.
         return (await ChildProgram(("stat", "--file-system", point), limit_s=ANSWER_LIMIT_S).run()).status == 0
 
     @override
     async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
         path, holding, mounts = _look_at(device)
-        own = Path(await in_thread(os.path.realpath, point))  # only to compare: a user can change it
+        own = Path(await in_thread(os.path.realpath, point))  # only for comparison: a user can change it
         places = {mount.point for mount in mounts if not file_systems.was_shut_down(mount)}
         if places and (own not in places or Path("/") in places):
             raise MountedElsewhere(
@@ -169,11 +170,11 @@ class HostedMounts(Mounts):
             words = ("-t", file_system, "-o", options, path)
             await self._hold(path, holding)
             if isinstance(holding, FileSystemHolding):
-                with contextlib.suppress(OSError):  # the mount says what is wrong with the device
+                with contextlib.suppress(OSError):  # mount will report what is wrong with the device
                     await in_thread(file_systems.drop_cache, path)
                 if refusal := await _mount_on(folder, *words):
                     refusal = await wrong_content(path, file_system) or refusal
-            elif is_guarded:  # the helper programs of network file systems look the folder up by its name
+            elif is_guarded:  # the mount helpers of network file systems look the directory up by name
                 refusal = await _run("mount", *words, str(place), descriptors=files)
             else:
                 refusal = await _mount_by_detour(folder, files, *words)
@@ -204,7 +205,7 @@ class HostedMounts(Mounts):
             return
         work = start_task(self._cut(path), f"cut {path}", raises=Exception) if not self.disk_hang() else None
         try:
-            while work is not None and not self.disk_hang():  # the disk can begin to hang at any step
+            while work is not None and not self.disk_hang():  # the disk can start to hang at any step
                 if (await asyncio.wait({work}, timeout=HANG_CHECK_S))[0]:
                     work.result()
                     return
@@ -216,7 +217,7 @@ class HostedMounts(Mounts):
 
     async def _cut(self, path: str) -> None:
         if self._mounts(path):
-            # A program that writes during the shutdown could hear from the kernel that lost data are on the disk.
+            # Kill first: a write during the shutdown could be reported as successful although its data are lost.
             await self._end_holders(path, signal.SIGKILL, 0.0)
             await self._shut_down(path, write_everything=False)
             await self._end_holders(path, signal.SIGKILL, KILL_LIMIT_S)
@@ -240,7 +241,7 @@ class HostedMounts(Mounts):
             await self._holdings.release(self._resource_id, ReplicatedDiskHolding(minor))
 
     async def end_all(self) -> None:
-        """Cut all file systems of the resource, and end its replicated disks. Raises OSError."""
+        """Forcibly unmount all of the resource's file systems, and take its DRBD devices down. Raises OSError."""
         try:
             for path in list(self._held):
                 await self.cut(path)
@@ -263,24 +264,24 @@ class HostedMounts(Mounts):
         await self.release(path, 0)
 
     def _mounts(self, path: str) -> list[Mount]:
-        """Return the mounts of a file system of this resource, also if its device has disappeared."""
+        """Return the mounts of one of this resource's file systems, even if its device has disappeared."""
         holding = self._held[path]
         if isinstance(holding, FileSystemHolding):
             return mounts_of_device(path, holding.number)
         return mounts_of_source(path)
 
     async def _unmount(self, path: str) -> bool:
-        """Unmount the file system and the mounts inside it. Return False if a mount is left."""
+        """Unmount the file system and its nested mounts. Return False if a mount is left."""
         try:
             problems = await in_thread(unmount_all, self._mounts(path))
         except OSError as problem:
             problems = [f"{path} cannot be unmounted yet: {problem}"]
-        for words in problems[:1]:  # the others are mostly its consequences
+        for words in problems[:1]:  # the others are mostly consequences of the first
             self._log(words)
         return not self._mounts(path)
 
     async def _end_holders(self, path: str, signal_number: signal.Signals, limit_s: float) -> None:
-        """Send a signal to the processes that use the file system, and wait until they have ended, or for `limit_s`."""
+        """Signal the processes that use the file system, and wait up to `limit_s` for them to exit."""
         deadline_s = asyncio.get_running_loop().time() + limit_s
         named = False
         while found := await in_thread(_holders, self._mounts(path)):
@@ -305,14 +306,14 @@ class HostedMounts(Mounts):
     async def _wait_until_released(self, path: str, *, grace_s: float = 0.0, by_force: bool = False) -> None:
         """Unmount until nothing uses the device. With `by_force`, do not wait for a file server.
 
-        Processes of ordinary users that keep a copy of the mount get SIGTERM, and are killed after `grace_s`.
+        Unprivileged processes that keep the mount in their own namespace get SIGTERM, and are killed after `grace_s`.
         """
         now_s, holding = asyncio.get_running_loop().time, self._held[path]
         number = holding.number if isinstance(holding, FileSystemHolding) else 0
         deadline_s, kill_at_s, kills_left = now_s() + RELEASE_LIMIT_S, None, KILL_ROUNDS
         try:
             while not await in_thread(file_systems.is_released, path):
-                # A killed process keeps a mount for a moment, or until the first attempt ends its wait for the server.
+                # A killed process holds a mount briefly, or until the first attempt aborts its wait for the server.
                 await in_thread(unmount_all, self._mounts(path), force=by_force)
                 if not self._mounts(path) and (kill_at_s is None or now_s() >= kill_at_s):
                     chosen = signal.SIGTERM if kill_at_s is None else signal.SIGKILL
@@ -339,7 +340,7 @@ class HostedMounts(Mounts):
 
 
 def _look_at(device: str) -> tuple[str, FileSystemHolding | NetworkFileSystemHolding, list[Mount]]:
-    """Return the kernel's path of a device, what the sentinel must know of it, and its mounts. Raises DeviceMissing."""
+    """Return a device's kernel path, its handle for the sentinel, and its mounts. Raises DeviceMissing."""
     path = file_systems.real_path(device)
     try:
         return path, _holding(path), file_systems.mounts_of(path)
@@ -356,7 +357,7 @@ async def find_source(name: str) -> str:
 
 
 async def wrong_content(device: str, wanted: str) -> str:
-    """Return what a disk has instead of the wanted file system, and what helps. Return "" if that is not the fault."""
+    """Describe what a disk contains instead of the expected file system, and the remedy. Return "" if it matches."""
     work = DiskWork(device, disk_ids.LIMIT_S)
     try:
         found = await work.run(partial(disk_ids.read_tag, device, "TYPE"))
@@ -377,7 +378,7 @@ async def wrong_content(device: str, wanted: str) -> str:
 
 @contextlib.contextmanager
 def _credentials(password: str) -> Iterator[tuple[int, ...]]:
-    """Offer a password as an open file for mount.cifs, or no file for no password. No folder contains the file."""
+    """Yield a memfd with the password for mount.cifs, or nothing if there is no password. It is never on disk."""
     if not password:
         yield ()
         return
@@ -389,7 +390,7 @@ def _credentials(password: str) -> Iterator[tuple[int, ...]]:
 def _with_safe_options(options: str) -> str:
     """Add `nosuid` and `nodev`, unless the options say the opposite.
 
-    Root of a container or of a client could otherwise leave a file on the disk that makes any user root on the node.
+    Otherwise root in a container or on a client could leave a file on the disk that makes any user root on the node.
     """
     given = options.split(",") if options else []
     return ",".join((*(f"no{right}" for right in ("suid", "dev") if right not in given), *given))
@@ -402,7 +403,7 @@ def _holding(path: str) -> FileSystemHolding | NetworkFileSystemHolding:
 
 
 def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
-    """Return who keeps a file system in use, and what helps."""
+    """Return a message that says what keeps a file system busy, and the remedy."""
     if found := hidden_holders.suspects(path, number):
         more = f", and {len(found) - MOST_NAMED} more" if found[MOST_NAMED:] else ""
         return f"{path} is still in use: {', '.join(found[:MOST_NAMED])}{more}; end each such process on this node"
@@ -423,9 +424,9 @@ def _closing(descriptor: int) -> Iterator[int]:
 
 
 def _open_mount_point(point: str) -> tuple[int, Path, bool]:
-    """Open a mount point, and create it if it is missing. Raises OSError, also for a link of an ordinary user.
+    """Open a mount point, creating it if it is missing. Raises OSError, also for an unprivileged user's symlink.
 
-    Return its descriptor, its path without links, and whether only root can replace it.
+    Return its descriptor, its resolved path, and whether only root can replace it.
     """
     with locate_file(point, make_folders=True) as location:
         with contextlib.suppress(FileExistsError):
@@ -435,12 +436,12 @@ def _open_mount_point(point: str) -> tuple[int, Path, bool]:
 
 
 async def _mount_on(folder: int, *words: str) -> str:
-    """Run `mount` with an open folder as its last argument. The result is that of `_run`."""
+    """Run `mount` with a directory descriptor as its target. Return the result of `_run`."""
     return await _run("mount", "--no-canonicalize", *words, f"/proc/self/fd/{folder}/.", descriptors=(folder,))
 
 
 async def _mount_by_detour(folder: int, files: tuple[int, ...], *words: str) -> str:
-    """Mount on a new folder of root, and bring the mount to an open folder. The result is that of `_run`."""
+    """Mount on a temporary root-owned directory, then bind-mount it to `folder`. Return the result of `_run`."""
     detour = tempfile.mkdtemp(prefix="quorate-mount-", dir="/run")
     try:
         refusal = await _run("mount", *words, detour, descriptors=files)
@@ -454,7 +455,7 @@ async def _mount_by_detour(folder: int, files: tuple[int, ...], *words: str) -> 
 
 
 async def _run(*words: str, descriptors: tuple[int, ...] = ()) -> str:
-    """Run a program that inherits the `descriptors`. Return "" if it has succeeded, or what it has printed."""
+    """Run a program that inherits `descriptors`. Return "" on success, or else its output."""
     ended = await ChildProgram(
         words,
         limit_s=PROGRAM_LIMIT_S,

@@ -1,4 +1,4 @@
-"""Everything with which one resource changes its node, and the values that it stores in the cluster database."""
+"""The set of facilities through which one resource changes its node and stores values in the cluster database."""
 
 from __future__ import annotations
 

@@ -1,10 +1,8 @@
-"""Start and end the programs of a resource. A resource type uses this module as `context.processes`.
+"""Start and stop the programs of a resource. A resource type uses this module as `context.processes`.
 
-Before a program is started, the resource host checks the lease. Then the launcher creates the first process of a
-sandbox, and reports the id of this process. A program is executed there only after the sentinel has put this process on
-its list. When the sandbox ends, the sentinel removes the process from the list.
-
-`resource_host.facilities.addresses` adds addresses in a similar order.
+Before it starts a program, the resource host checks the lease. The launcher then creates the sandbox's init process,
+and reports its PID. The program is executed only after that process is registered with the sentinel. When the sandbox
+is destroyed, it is unregistered. `resource_host.facilities.addresses` adds addresses in a similar order.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -46,7 +44,7 @@ from quorate.wire.holdings import ControlGroupHolding, Holding, ProcessHolding
 
 
 class HostedProgram(RunningProgram):
-    """A running program of a resource, which the resource type can wait for or end."""
+    """A running program of a resource, which the resource type can wait for, stop or kill."""
 
     def __init__(self, process: ContainedProcess, limits: ProgramLimits) -> None:
         self._process = process
@@ -81,7 +79,7 @@ class HostedProgram(RunningProgram):
 
 
 class HostedSandbox(Sandbox):
-    """A sandbox of a resource, in which the resource type calls programs."""
+    """A sandbox in which a resource type runs programs."""
 
     def __init__(
         self, sandbox: LaunchedSandbox, call: Callable[[LaunchedSandbox, Program, int], Awaitable[CallEnd]]
@@ -113,7 +111,7 @@ class HostedSandbox(Sandbox):
 
 
 class HostedHeldProcess(HeldProcess):
-    """A process outside of all sandboxes, which ends with the lease because the sentinel knows it."""
+    """A process outside any sandbox that is registered with the sentinel, so it is killed when the lease expires."""
 
     def __init__(self, handle: int, on_end: Callable[[], None]) -> None:
         self._handle = handle
@@ -147,8 +145,8 @@ class HostedHeldProcess(HeldProcess):
 class HostedProcesses(Processes):
     """Starts the programs of one resource.
 
-    `extra_environment` returns environment variables for each program. Through `cluster_socket`, programs reach the
-    cluster. `secrets` returns the texts that are hidden in the output of programs.
+    `extra_environment` returns environment variables for each program. Programs reach the cluster through
+    `cluster_socket`. `secrets` returns the strings to mask in the programs' output.
     """
 
     def __init__(
@@ -239,7 +237,7 @@ class HostedProcesses(Processes):
             raise HoldRefused(f"there is no process {pid}") from problem
         try:
             start_time = start_time_ticks(pid)
-            # This fails if the start time belongs to a later process with the same pid.
+            # This fails if the start time belongs to a later process that has reused the PID.
             signal.pidfd_send_signal(handle, 0)  # noqa: TID251 - a held process
         except OSError as problem:
             os.close(handle)
@@ -256,7 +254,7 @@ class HostedProcesses(Processes):
     async def _call(self, sandbox: LaunchedSandbox, program: Program, limit_ms: int) -> CallEnd:
         self._check_lease()
         limits = self._limited.limits_of(program)
-        # Processes that the program leaves behind have the limits, too.
+        # The limits also apply to processes that the program leaves running.
         sandbox.ended.add_done_callback(lambda _: limits.remove())
         launch = self._launch(program, limits.procs_files)
         try:
@@ -273,7 +271,7 @@ class HostedProcesses(Processes):
     def _launch(self, program: Program, groups: tuple[str, ...]) -> Launch:
         environment = {
             **resource_environment(),
-            # Otherwise an init script would ask systemd to start the service, outside of the sandbox.
+            # Otherwise an init script would redirect to systemctl, which starts the service outside the sandbox.
             "SYSTEMCTL_SKIP_REDIRECT": "1",
             **program.environment,
             **self._extra_environment(),
@@ -303,7 +301,7 @@ class HostedProcesses(Processes):
         )
 
     async def end_all(self) -> None:
-        """Kill every process of the resource, and wait until all of them have ended."""
+        """Kill every process of the resource, and wait until all have exited."""
         await asyncio.gather(*(running.kill() for running in list(self._running)))
 
     def _release(self, registration: _Registration) -> None:
@@ -313,7 +311,7 @@ class HostedProcesses(Processes):
 
 
 class _Registration:
-    """The entry of one sandbox on the sentinel's list."""
+    """The registration of one sandbox with the sentinel."""
 
     def __init__(self, resource_id: str, holdings: HoldingsClient, check_lease: Callable[[], None]) -> None:
         self._resource_id = resource_id
@@ -322,11 +320,11 @@ class _Registration:
         self._holding: Holding | None = None
 
     async def register(self, pid: int, start_time_ticks: int) -> None:
-        """Register the first process of the sandbox. Raises HoldRefused."""
+        """Register the sandbox's init process. Raises HoldRefused."""
         await self._register(ProcessHolding(pid, start_time_ticks))
 
     async def register_control_group(self, folder: Path) -> None:
-        """Register the control group of a machine sandbox. Raises HoldRefused."""
+        """Register the cgroup of a sandbox that shares the host's PID namespace. Raises HoldRefused."""
         await self._register(ControlGroupHolding(str(folder)))
 
     async def _register(self, holding: Holding) -> None:
@@ -335,7 +333,7 @@ class _Registration:
         self._check_lease()  # it may have expired in the meantime
 
     async def release(self) -> None:
-        """Remove the sandbox from the list, after it has ended."""
+        """Unregister the sandbox after it has been destroyed."""
         if self._holding is not None:
             await self._holdings.release(self._resource_id, self._holding)
 
@@ -345,24 +343,21 @@ def _program_end(end: Exit, limits: ProgramLimits) -> ProgramEnd:
 
 
 class ProgramLimits:
-    """Limits how much memory and how many processes one program may use."""
+    """The memory and process limits of one program."""
 
     def __init__(self, program: Program, group: ProgramGroup | None) -> None:
-        """Take the control group that limits the program. `group` is None for a program without limits."""
+        """`group` is the cgroup that enforces the limits, or None for a program without limits."""
         self._program = program
         self._group = group
 
     @property
     def procs_files(self) -> tuple[str, ...]:
-        """Return the files to which the program writes to join its control group."""
+        """Return the `cgroup.procs` files to which the program writes to join its cgroup."""
         return self._group.procs_files if self._group is not None else ()
 
     @property
     def limits_text(self) -> str:
-        """Return as text which limits the program has reached, and what the kernel did at each limit.
-
-        Return "" if the program has reached no limit.
-        """
+        """Describe the limits that the program has reached and how the kernel reacted, or return "" if none."""
         if self._group is None:
             return ""
         limit_counts, reached_texts = self._group.limit_counts(), []
@@ -377,19 +372,19 @@ class ProgramLimits:
         return " and ".join(reached_texts)
 
     def remove(self) -> None:
-        """Remove the control group of a program that has ended. `limits_text` can still be read afterwards."""
+        """Remove the cgroup of a program that has exited. `limits_text` remains readable."""
         if self._group is not None:
             self._group.remove()
 
 
 class LimitedPrograms:
-    """Makes the limits for the programs of one resource."""
+    """Creates the cgroups that limit the programs of one resource."""
 
     def __init__(self, resource_id: str) -> None:
         self._names = (f"quorate-{resource_id}-{number}" for number in itertools.count(1))
 
     def limits_of(self, program: Program) -> ProgramLimits:
-        """Make the control group of a program that is about to start. Raises CannotLimit."""
+        """Create the cgroup for a program that is about to start. Raises CannotLimit."""
         limits = Limits(program.max_processes, program.max_memory_mib)
         if limits == Limits():
             return ProgramLimits(program, None)

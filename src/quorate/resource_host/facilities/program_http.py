@@ -1,7 +1,7 @@
-"""Read one HTTP request of a program from a connection, and send the answer.
+"""Read one HTTP request from a program's connection, and send the response.
 
-The library h11 reads HTTP/1.1 in all its forms. For example, curl may send a body in chunks, or wait for `100 Continue`
-before it sends a body.
+h11 parses all forms of HTTP/1.1. For example, curl may send a chunked body, or wait for `100 Continue` before it sends
+one.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ async def serve_request(
     *,
     from_root: bool,
 ) -> None:
-    """Read the request of a connection, and send what `answer` returns for it.
+    """Read the request from a connection, and send the response that `answer` returns for it.
 
-    Return without an answer if the program closes the connection, or sends its request too slowly.
+    Send nothing if the program closes the connection, or sends its request too slowly.
     """
     http = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_LIMIT_BYTES)
     try:
@@ -48,7 +48,7 @@ async def serve_request(
     if request is None:
         _send(http, writer, refusal(413, error("program_request_too_large", limit=BODY_LIMIT_BYTES)))
         return
-    # A program that waits for an answer may give up. Without this check, its connection would stay open.
+    # A program that waits for a response may disconnect. Without this check, its connection would stay open.
     answering = start_task(answer(request), "answer", raises=Exception)
     closing = start_task(_until_left(writer), "end of the connection", raises=OSError)
     try:
@@ -64,7 +64,7 @@ async def serve_request(
 async def _read(
     http: h11.Connection, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, from_root: bool
 ) -> ProgramRequest | None:
-    """Return the request, or None if it is too large. Raises ConnectionError and RemoteProtocolError."""
+    """Return the request, or None if it is too large. Raises ConnectionError or RemoteProtocolError."""
 
     async def next_event() -> object:
         while (event := http.next_event()) is h11.NEED_DATA:
@@ -74,7 +74,7 @@ async def _read(
         return event
 
     async def parts() -> AsyncGenerator[bytes]:
-        while isinstance(event := await next_event(), h11.Data):  # h11 raises an error if the body ends too early
+        while isinstance(event := await next_event(), h11.Data):  # h11 raises an error if the body is truncated
             yield event.data
 
     if not isinstance(head := await next_event(), h11.Request):
@@ -85,11 +85,11 @@ async def _read(
 
 
 async def _until_left(writer: asyncio.StreamWriter) -> None:
-    """Return when the program has closed its connection. Some programs close only their sending side, and wait."""
+    """Wait until the program has fully closed its connection. Some programs only half-close it, and keep waiting."""
     loop, left = asyncio.get_running_loop(), asyncio.Event()
     if writer.is_closing():
         return
-    # asyncio closes its own descriptor after an error, and epoll would forget it.
+    # Use a dup: asyncio closes its own descriptor after an error, which would remove it from epoll.
     with writer.get_extra_info("socket").dup() as connection, select.epoll() as hang_up:
         hang_up.register(connection, select.EPOLLHUP)
         loop.add_reader(hang_up, left.set)

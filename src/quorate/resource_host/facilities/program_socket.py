@@ -1,10 +1,10 @@
 """Serve HTTP on a Unix socket for the programs of one resource.
 
-Most programs never connect. So an open socket is only one descriptor in the event loop, without a task or a thread, and
-the code for HTTP is loaded at the first connection of the resource host.
+Most programs never connect. So an open socket costs only one descriptor in the event loop, with no task or thread, and
+the HTTP code is imported on the resource host's first connection.
 
-A program cannot disturb other resources of the host: the number of its connections, the rate of its requests, their
-size and the time for reading them are limited. A program that exceeds a limit waits. Each connection has one request.
+A program cannot disturb the host's other resources: its connection count, request rate, request size and read time are
+limited. A program that exceeds a limit waits. Each connection carries one request.
 """
 
 from __future__ import annotations
@@ -21,21 +21,20 @@ from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
 MAX_CONNECTIONS: Final = 16
 MAX_WAITING: Final = 1000
-"""How many more connections can wait. Linux refuses further ones at once to programs that do not wait themselves, such
-as curl."""
+"""The listen backlog. Beyond it, Linux immediately refuses nonblocking connects, such as curl's."""
 REQUESTS_PER_S: Final = 50
-"""How many requests a second the programs of one resource can send on average."""
+"""The average rate limit for the requests of one resource's programs."""
 BURST_S: Final = 2.0
-"""After a pause, a program can send the requests of this many seconds at once."""
+"""The burst size of the rate limit, in seconds' worth of requests."""
 RETRY_S: Final = 1.0
-"""Seconds until the next attempt if the resource host has no free descriptor for a connection."""
+"""The delay before `accept` is retried if the resource host is out of file descriptors."""
 
 _CREDENTIALS: Final = struct.Struct("3i")
-"""The pid, the user and the group of the process that has connected (unix(7), SO_PEERCRED)."""
+"""The PID, UID and GID of the connecting process (unix(7), SO_PEERCRED)."""
 
 
 class ProgramSocket:
-    """The socket through which the programs of one resource reach the cluster. `answer` answers a request."""
+    """The socket through which the programs of one resource reach the cluster. `answer` handles a request."""
 
     def __init__(
         self, path: Path, answer: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]]
@@ -48,9 +47,9 @@ class ProgramSocket:
         self._timer: asyncio.TimerHandle | None = None
 
     def open(self) -> str:
-        """Listen on the socket, if it is not open yet, and return its path.
+        """Listen on the socket unless it is already open, and return its path.
 
-        Only root can use the socket, until the launcher gives it to the user of a program. Raises OSError.
+        Only root can use the socket until the launcher chowns it to a program's user. Raises OSError.
         """
         if self._listener is None:
             listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
@@ -88,7 +87,7 @@ class ProgramSocket:
         if self._timer is not None:
             self._timer.cancel()
         if len(self._connections) >= MAX_CONNECTIONS:
-            return  # the end of a connection calls this function again
+            return  # called again when a connection closes
         wait_s = self._next_s - loop.time()
         if wait_s > 0:
             self._timer = loop.call_later(wait_s, self._accept_again)
@@ -100,7 +99,7 @@ class ProgramSocket:
         now_s = asyncio.get_running_loop().time()
         try:
             connection, _ = self._listener.accept()
-        except BlockingIOError:  # the program has closed the connection again
+        except BlockingIOError:  # the program has already closed the connection
             return
         except OSError:
             self._next_s = now_s + RETRY_S

@@ -1,10 +1,10 @@
 """Reserve the disks of a resource. A resource type uses this module as `context.reservations`.
 
-Each reservation has a key of its own. The first half of the key belongs to the resource. So a node takes over only the
-reservations that another node has made for the same resource, and no reservation of a foreign system.
+Each reservation has a unique key, whose first half identifies the resource. So a node preempts only reservations that
+another node has made for the same resource, and never those of a foreign system.
 
-A node first reads which key has the reservation, then checks its lease, and then replaces exactly this key. If the node
-was suspended in the meantime and another node has become the owner, the disk refuses the command.
+A node first reads the key that holds the reservation, then checks its lease, and then preempts exactly that key. If the
+node was suspended in between and another node has become the owner, the disk rejects the command.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -27,7 +27,7 @@ from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, Reservations, ReservedByOthers
 
 COMMAND_LIMIT_S: Final = 10.0
-"""Seconds in which a disk must answer a command."""
+"""The timeout for one command to a disk."""
 
 
 def open_data_disk(disk: str) -> Disk:
@@ -82,7 +82,7 @@ class HostedReservations(Reservations):
     async def fault(self, disk: str) -> str:
         path = file_systems.real_path(disk)
         key = self._keys.get(path)
-        # If the disk does not answer, this says nothing about the reservation.
+        # A disk that does not respond says nothing about the reservation.
         with contextlib.suppress(OSError, ScsiProblem):
             if key is not None and not await in_thread(self._keep, path, key):
                 return f"this node has lost its reservation of {disk}"
@@ -101,7 +101,7 @@ class HostedReservations(Reservations):
             if former and former >> 32 != self._resource:
                 raise ReservedByOthers(f"{path} is reserved by another system, with the key {former:#x}")
             try:
-                disk.wait_for_writes()  # with the key, the writes of an earlier start would be accepted
+                disk.wait_for_writes()  # once the key is registered, writes from an earlier start would be accepted
                 if not self._lease_is_valid():
                     raise HoldRefused("this node's lease has expired")
                 reservations.take(key, former)
@@ -110,7 +110,7 @@ class HostedReservations(Reservations):
             except (OSError, ScsiProblem) as problem:
                 if isinstance(problem, Unsupported) and not former:
                     raise
-                # The disk has reservations, so it is not used without one: both nodes could have a key now.
+                # The disk supports reservations, so it must not be used without one: both nodes could have a key now.
                 raise HoldRefused(f"{path} has failed while this node reserved it: {problem}") from problem
 
     def _give_up(self, path: str, key: int) -> None:

@@ -1,4 +1,4 @@
-"""Find out if machine sandboxes are safe on this node, and where their control groups belong (decision 0206)."""
+"""Find the parent cgroup for sandboxes that share the host's PID namespace, if they are safe here (decision 0206)."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from quorate.sdk.facilities import CannotStart
 
 _asking = asyncio.Lock()
 _answer: list[Path | None] = []
-"""The answer, as soon as there is one. All sandboxes of a host must be alike, because they read the same pid files."""
+"""The cached result, once there is one. All sandboxes of a host must be alike, because they read the same PID files."""
 
 
 async def parent_of_sandboxes() -> Path | None:
-    """Return the control group below which this resource host may make machine sandboxes. Raises CannotStart.
+    """Return the parent cgroup for this host's `sees_machine` sandboxes. Raises CannotStart.
 
-    Return None unless systemd kills this whole control group as soon as the parent of this process, the sentinel, dies.
+    Return None unless systemd kills that whole cgroup as soon as the sentinel, this process's parent, dies.
     """
     async with _asking:
         if not _answer:
@@ -32,7 +32,7 @@ async def _find_parent() -> Path | None:
     unit = next((group for group in (own, *own.parents) if group.suffix == ".service"), None)
     if unit is None or os.geteuid() != 0 or not systemd.is_running() or not mounts_are_shared():
         return None
-    if not (control_group_folder(str(unit)) / "cgroup.kill").exists():  # version 1, or a kernel before 5.14
+    if not (control_group_folder(str(unit)) / "cgroup.kill").exists():  # cgroup v1, or a kernel before 5.14
         return None
     needed = {"KillMode": "mixed", "SendSIGKILL": "yes", "Delegate": "yes", "MainPID": str(os.getppid())}
     try:

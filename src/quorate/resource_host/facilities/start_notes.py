@@ -1,8 +1,8 @@
-"""Remember which OCF agents were started on this node, and not stopped again (decision 0208).
+"""Record which OCF agents were started on this node and have not been stopped (decision 0208).
 
-Files of an agent, such as a link in /etc/cron.d, outlive its processes and even a reboot. So the resource host writes a
-*start note* to the disk before an agent starts, and deletes the note when the agent has stopped. A note of a resource
-that does not run here means that the cluster has started it, and has never stopped it.
+An agent's files, such as a symlink in /etc/cron.d, outlive its processes and even a reboot. So the resource host writes
+a *start marker* to disk before an agent starts, and deletes it once the agent has stopped. A marker for a resource that
+is not running here means that the cluster started it and never stopped it.
 """
 
 from __future__ import annotations
@@ -20,25 +20,25 @@ from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.wire.host_channel import Open
 
 AgentAction = Literal["probe", "stop if found", "undo"]
-"""What an agent does about a resource that does not run in this host. *undo* calls `stop` whatever `monitor` says."""
+"""What an agent does about a resource that is not running in this host. *undo* calls `stop` regardless of `monitor`."""
 
 
 class StartNote(Value, frozen=True):
-    """What a resource host must know to stop a resource that another host, or an earlier boot, has started."""
+    """What a resource host needs to stop a resource that another host, or an earlier boot, has started."""
 
     spec: Open
-    """The resource with the properties of its start. It may have been changed or deleted since."""
+    """The resource's spec at its start. The resource may have been changed or deleted since."""
     token: int
     changes_more: bool
-    """True if the agent changes more of the node than its processes, which end with their resource host."""
+    """True if the agent changes the node beyond starting processes, which die with their resource host."""
     host: str
     """The name of the resource host that has started the resource."""
     process: tuple[int, int]
-    """The id and the start time of that host."""
+    """The PID and start time of that host."""
 
 
 class StartNotes:
-    """The start notes of one node, in the lasting `folder`. `marks` is a folder that a reboot empties."""
+    """The start markers of one node. `folder` is persistent, and `marks` is a directory that a reboot clears."""
 
     def __init__(self, folder: Path, marks: Path, host: str) -> None:
         self._folder = folder
@@ -46,14 +46,14 @@ class StartNotes:
         self._host = host
 
     def write(self, spec: Open, token: int, *, changes_more: bool) -> None:
-        """Note that this host starts a resource. This waits for the disk. Raises OSError."""
+        """Record that this host is starting a resource. Blocks on fsync. Raises OSError."""
         note = StartNote(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
         _write(self._mark(spec.resource_id), note)
         make_folder(self._folder, 0o700)
         _write(self._folder / f"{spec.resource_id}{SUFFIX}", note, lasting=True)
 
     def update(self, spec: Open, at_once: set[str]) -> None:
-        """Take what `stop` needs: the properties in `at_once`, secrets with a new key, new disks. Raises OSError."""
+        """Update what `stop` needs: the properties in `at_once`, re-encrypted secrets, new disks. Raises OSError."""
         if (note := self.read(spec.resource_id)) is None:
             return
         old = note.spec.secrets
@@ -65,20 +65,20 @@ class StartNotes:
         _write(self._mark(spec.resource_id), replace(note, spec=started))
 
     def delete(self, resource_id: str) -> None:
-        """Note that a resource has stopped. If the note cannot be deleted, the agent is only asked once more."""
+        """Delete the marker of a stopped resource. If that fails, the agent is merely called once more."""
         for path in (self._folder / f"{resource_id}{SUFFIX}", self._mark(resource_id)):
             with contextlib.suppress(OSError):
                 path.unlink()
 
     def read(self, resource_id: str) -> StartNote | None:
-        """Return the note of a resource, or None if there is none that can be read."""
+        """Return the marker of a resource, or None if there is no readable one."""
         for path in (self._mark(resource_id), self._folder / f"{resource_id}{SUFFIX}"):
             with contextlib.suppress(OSError, Damaged):
                 return decode(path.read_bytes(), StartNote)
         return None
 
     def of_dead_host(self) -> Iterator[StartNote]:
-        """Return the notes that an earlier host of this name has left since the last boot."""
+        """Yield the markers that a dead host of this name has left since the last boot."""
         renamed = 0
         with contextlib.suppress(OSError, ValueError):
             renamed = int((self._marks / f"{self._host}.pid").read_text())
@@ -89,7 +89,7 @@ class StartNotes:
                 and (note.host == self._host or note.process[0] == renamed)
                 and not _runs(*note.process)
             ):
-                yield note  # after an upgrade, the earlier host runs on under another name
+                yield note  # after an upgrade, the earlier host keeps running under another name
 
     def _mark(self, resource_id: str) -> Path:
         return mark_path(self._marks, resource_id)

@@ -1,4 +1,4 @@
-"""Store small values of a resource type in the cluster database, through the service."""
+"""Store a resource type's small values in the cluster database, through the daemon."""
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
 
@@ -22,7 +22,7 @@ class _Refusal(Value, frozen=True, kw_only=True):
 
 
 class HostedValues(StoredValues):
-    """The stored values of one resource. `ask` sends a request to the service."""
+    """The stored values of one resource. `ask` sends a request to the daemon."""
 
     def __init__(self, ask: Callable[[ProgramRequest], Awaitable[ProgramAnswer]]) -> None:
         self._ask = ask
@@ -48,7 +48,7 @@ def _raise_refusal(answer: ProgramAnswer) -> None:
 
 
 def refusal_words(answer: ProgramAnswer) -> str:
-    """Return why the service has refused a request."""
+    """Return why the daemon has rejected a request."""
     try:
         problems = decode(answer.body, _Refusal, "answer").problems
     except Damaged:

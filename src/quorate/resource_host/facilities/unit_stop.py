@@ -1,7 +1,7 @@
-"""Stop a systemd unit that needs its stop commands, and find out if they have worked (decision 0207).
+"""Stop a systemd unit that needs its stop commands, and verify that they have worked (decision 0207).
 
-The resource host calls `stop_completely`. If the host cannot do that, for example at the end of the lease, the sentinel
-runs this module as a program. It ends when the unit has stopped.
+The resource host calls `stop_completely`. If it cannot, for example after the lease has expired, the sentinel runs this
+module as a program, which exits once the unit has stopped.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ RETRY_S: Final = 1.0
 
 
 async def stop_completely(unit: str) -> None:
-    """Stop the units on the stop list of a unit, and delete the list. Do nothing if there is no list.
+    """Stop the units on a unit's stop list, and delete the list. Do nothing if there is no list.
 
-    Raises OSError and SystemdFailed. A stop that has failed counts as failed until an administrator resets the unit. If
-    the unit had crashed before, systemd has already run its stop commands, which often fail then for no bad reason.
+    Raises OSError or SystemdFailed. A failed stop stays failed until an administrator resets the unit. If the unit had
+    already crashed, systemd has run its stop commands, and their failure is then often harmless.
     """
     path = stop_list_path(unit)
     try:
@@ -30,7 +30,7 @@ async def stop_completely(unit: str) -> None:
         return
     forbid_start(unit)
     for member in members:
-        was_running = path.with_name(f"{member}.was-running")  # the sentinel may have to finish what the host began
+        was_running = path.with_name(f"{member}.was-running")  # the sentinel may have to finish what the host started
         if (await systemd.unit_status(member)).runs:
             was_running.touch()
             await systemd.stop_units(member)

@@ -1,11 +1,11 @@
 """Run the systemd units of resources. A resource type uses this module as `context.units` (decision 0162).
 
-Before the resource host starts a unit, it checks the lease, registers the unit with the sentinel, and writes the
-permission file, without which systemd does not start the unit. `resource_host.facilities.processes` starts programs in
-a similar order.
+Before it starts a unit, the resource host checks the lease, registers the unit with the sentinel, and writes the
+permission file without which systemd does not start it. `resource_host.facilities.processes` starts programs in a
+similar order.
 
-The kernel reports the end of a process through a pid handle. So the resource host notices the end of a unit at once,
-without asking systemd again and again.
+The kernel reports a process's exit through a pidfd. So the resource host notices immediately when a unit stops, without
+polling systemd.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -36,13 +36,13 @@ from quorate.sdk.units import UnitFailed, UnitMissing, Units
 from quorate.wire.holdings import UnitHolding
 
 SETTLING_CHECK_S: Final = 0.005
-"""Seconds before the first question to systemd after a process of a unit has ended. The pauses grow up to
-`SETTLING_S`, because a unit may run commands for its stop."""
+"""The initial delay before systemd is queried after a process of a unit has exited. It grows up to `SETTLING_S`,
+because a unit may run stop commands."""
 SETTLING_S: Final = 0.5
 CLEAN_UP_LIMIT_S: Final = 5.0
-"""How long systemd may clean up after the main process of a unit has crashed, in seconds. Then the unit has failed."""
+"""How long systemd may clean up after a unit's main process has crashed. After that, the unit counts as failed."""
 JOURNAL_LIMIT_S: Final = 1.0
-"""The longest wait for the journal after a failed start. A restart or failover waits as long."""
+"""The timeout for reading the journal after a failed start. A restart or failover is delayed by as much."""
 
 
 class HostedUnits(Units):
@@ -54,7 +54,7 @@ class HostedUnits(Units):
         self._lease_is_valid = lease_is_valid
         self._held: dict[str, UnitHolding] = {}
         self._members: dict[str, tuple[str, ...]] = {}
-        """The units that must stop with each unit that was started, in their order."""
+        """For each started unit, the units that must stop with it, in order."""
         self._watches: dict[str, asyncio.Task[None]] = {}
 
     @override
@@ -106,7 +106,7 @@ class HostedUnits(Units):
             await self.kill(unit)
             raise UnitFailed(_why_not_active(unit, status))
         if not form.needs_stop and _has_left(status):
-            await self.stop(unit)  # systemd knows the main process, and ends it
+            await self.stop(unit)  # systemd knows the main process, and kills it
             raise UnitMissing(
                 f"the program of {unit} has left the control group of the unit, probably through su; "
                 "set User= in the unit instead"
@@ -116,7 +116,7 @@ class HostedUnits(Units):
         self._watches[unit] = start_task(self._watch(unit, status, on_end), f"watch {unit}")
 
     async def _allow_freezing(self, holding: UnitHolding) -> None:
-        """Tell the sentinel that it may freeze a unit. Before, systemd counts the time of its start."""
+        """Allow the sentinel to freeze a started unit. Until then, systemd's start timeout would keep running."""
         started = replace(holding, may_freeze=True)
         await self._holdings.register(self._resource_id, started)
         if self._held.get(holding.unit) is holding:
@@ -149,12 +149,12 @@ class HostedUnits(Units):
         holding = self._held.get(unit)
         control_group = holding.control_group if holding is not None else (await self._status(unit)).control_group
         await systemd.kill_unit(control_group)
-        if holding is not None and self._held.get(unit) is holding:  # another call can have ended it meanwhile
+        if holding is not None and self._held.get(unit) is holding:  # another call may have stopped it meanwhile
             del self._held[unit], self._members[unit]
             await self._holdings.release(self._resource_id, holding)
 
     async def end_all(self) -> None:
-        """End every unit of the resource. Raises OSError."""
+        """Kill every unit of the resource. Raises OSError."""
         for unit in list(self._held):
             try:
                 await self.kill(unit)
@@ -179,12 +179,12 @@ class HostedUnits(Units):
             watch.cancel()
 
     async def _watch(self, unit: str, status: UnitStatus, on_end: Callable[[str], None]) -> None:
-        """Wait until the unit does not run any more, and call `on_end` with the reason."""
+        """Wait until the unit is no longer running, and call `on_end` with the reason."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(None) as clean_up:
                 while status.runs:
                     if status.detail == "exited":
-                        return  # a one-time command whose unit stays active; only `is_alive` checks it
+                        return  # a oneshot unit that remains active; only `is_alive` checks it
                     if status.active != "deactivating" or status.has_job:
                         clean_up.reschedule(None)
                     elif clean_up.when() is None:
@@ -194,12 +194,12 @@ class HostedUnits(Units):
         on_end(f"{unit} has ended: {_ending(status)}")
 
     async def _settled(self, unit: str, before: UnitStatus) -> UnitStatus:
-        """Return the state of a unit after systemd has learned that one of its processes has ended."""
+        """Return the status of a unit once systemd has noticed that one of its processes has exited."""
         checks = 0
         while True:
             checks += 1
             await asyncio.sleep(min(SETTLING_CHECK_S * checks, SETTLING_S))
-            with contextlib.suppress(UnitFailed):  # systemd is busy, or is being replaced by a newer one
+            with contextlib.suppress(UnitFailed):  # systemd is busy, or is re-executing itself
                 status = await self._status(unit)
                 others_run = not before.main_pid and _processes_of(status)
                 if not status.runs or status.main_pid != before.main_pid or others_run:
@@ -207,7 +207,7 @@ class HostedUnits(Units):
 
 
 async def _last_words(unit: str, since_s: float) -> str:
-    """Return the last lines that the programs of a unit have printed since a wall time, as the end of a sentence."""
+    """Return the unit's last journal lines since a wall-clock time, as a suffix for an error message."""
     words = ("journalctl", f"_SYSTEMD_UNIT={unit}", f"--since=@{since_s:.6f}", "--lines=2", "--output=cat", "--quiet")
     with contextlib.suppress(OSError):
         ended = await ChildProgram(words, limit_s=JOURNAL_LIMIT_S, most_bytes=400, keeps_end=True).run()
@@ -217,7 +217,7 @@ async def _last_words(unit: str, since_s: float) -> str:
 
 
 def _thaw_if_empty(control_group: str) -> None:
-    """Thaw a control group that was left after its frozen unit was killed. A new program would never run in it."""
+    """Thaw a cgroup that was left frozen after its unit was killed. A new program would never run in it."""
     folder = control_group_folder(control_group)
     if control_group and not processes_in(folder):
         freeze(folder, frozen=False)
@@ -228,7 +228,7 @@ def _processes_of(status: UnitStatus) -> list[int]:
 
 
 def _has_left(status: UnitStatus) -> bool:
-    """Return True if the main process of a unit runs in a login session, where no kill of the unit reaches it."""
+    """Return True if a unit's main process has escaped into a login session, where killing the unit misses it."""
     try:
         groups = Path(f"/proc/{status.main_pid}/cgroup").read_text()
     except OSError:
@@ -239,7 +239,7 @@ def _has_left(status: UnitStatus) -> bool:
 def _why_not_active(unit: str, status: UnitStatus) -> str:
     if status.result != "success":
         return f"{unit} has failed at its start: {_ending(status)}; see journalctl -u {unit}"
-    # systemd forgets an inactive unit at once, and with it the result of its conditions.
+    # systemd immediately unloads an inactive unit, and with it the result of its conditions.
     return (
         f"{unit} is not active after its start: a condition of the unit is not met, or its program has ended or has "
         f"left the unit through su; see journalctl -u {unit}"
@@ -255,7 +255,7 @@ def _ending(status: UnitStatus) -> str:
 
 
 async def _end_of_any(pids: list[int]) -> None:
-    """Wait until one of these processes has ended. Return at once if one has ended already, or if there is none."""
+    """Wait until one of these processes has exited. Return immediately if one already has, or if there are none."""
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
     handles: list[int] = []
     try:

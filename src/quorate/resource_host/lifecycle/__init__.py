@@ -1,1 +1,1 @@
-"""The life of one resource: its states, the calls of its type, and its checks."""
+"""The lifecycle of one resource: its state machine, the calls into its type, and its health checks."""

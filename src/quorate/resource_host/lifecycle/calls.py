@@ -1,7 +1,7 @@
-"""List which functions of resource types are running now, and when each of them must end.
+"""Track the running calls into resource types, and their deadlines.
 
-The event loop adds and removes calls, and the watchdog thread reads them. The two threads need no lock, because an
-entry of the table is never changed, only replaced.
+The event loop adds and removes calls, and the watchdog thread reads them. They need no lock, because entries are
+immutable and only ever replaced.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from quorate.runtime.clock import running_time_s
 
 
 class RunningCall(LocalValue):
-    """A running call of a function of a resource type, with its start and the time by which it must end.
+    """A running call into a resource type, with its start time and deadline.
 
-    `ends_by_s` is None for a pending call, which may go on as long as it reports progress.
+    `ends_by_s` is None for a pending call, which may continue as long as it reports progress.
     """
 
     resource_id: str
@@ -35,14 +35,13 @@ class CallTable:
         self._calls: dict[int, RunningCall] = {}
         self._numbers = itertools.count()
         self.limits_s: dict[str, float] = {}
-        """The time limit for a call of each open resource.
+        """The call timeout of each open resource.
 
-        A task or a callback of a resource type can block the event loop, too, while none of its functions is running.
-        """
+        A type's task or callback can also block the event loop while none of its methods is running."""
 
     @contextmanager
     def running(self, resource_id: str, call: str, limit_s: float, *, pending: bool = False) -> Iterator[None]:
-        """Add a call to the table, and remove the call at the end of this context."""
+        """Register a call for the duration of the `with` block."""
         now_s = running_time_s()
         number = next(self._numbers)
         self._calls[number] = RunningCall(resource_id, call, now_s, limit_s, None if pending else now_s + limit_s)
@@ -52,21 +51,21 @@ class CallTable:
             del self._calls[number]
 
     def cancelled(self, resource_id: str) -> None:
-        """Set a time limit for the pending calls of a resource, because these calls were cancelled."""
+        """Give a resource's pending calls a deadline, because they were canceled."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.ends_by_s is None:
                 self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
-        """Begin the time limits of the calls of a resource again, unless its report of progress repeats the last."""
+        """Reset the deadlines of a resource's calls, unless the progress report repeats the last one."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.ends_by_s is not None and report != call.last_report:
                 self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s, last_report=report)
 
     def overdue(self, now_s: float) -> RunningCall | None:
-        """Return a call that has exceeded its time limit, or None."""
+        """Return a call that has exceeded its deadline, or None."""
         calls = list(self._calls.values())
         return next((call for call in calls if call.ends_by_s is not None and now_s > call.ends_by_s), None)
 
@@ -75,9 +74,9 @@ class CallTable:
         return min(list(self._calls.values()), key=lambda call: call.since_s, default=None)
 
     def shortest_limit_s(self) -> float | None:
-        """Return the shortest time limit of all running calls, in seconds.
+        """Return the shortest timeout of all running calls, in seconds.
 
-        If no call is running, return the shortest limit of all open resources. Return None if there are none.
+        If no call is running, return the shortest timeout of all open resources, or None if there are none.
         """
         running = [call.limit_s for call in list(self._calls.values())]
         return min(running or self.limits_s.copy().values(), default=None)

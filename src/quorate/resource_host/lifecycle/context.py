@@ -1,7 +1,6 @@
-"""Give resource types access to their resource host, through the context of `sdk.resource_type`.
+"""The resource host's implementation of `sdk.resource_type.Context`.
 
-`InstanceContext` implements this context. It passes every call on to the instance, which manages one resource, or to
-the resource host.
+`InstanceContext` delegates every call to the instance, which manages one resource, or to the resource host.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -43,10 +42,10 @@ from quorate.sdk.units import Units
 from quorate.wire.host_channel import FailureKind, Open
 
 LOG_LINES: Final = (1000, 10.0)
-"""The most log lines of one resource in the cluster log, and the number of seconds for which this limit holds."""
+"""The rate limit for one resource's lines in the cluster log: a count, and a period in seconds."""
 
 PROGRESS_REPORTS: Final = (100, 1.0)
-"""The most progress reports of one resource that count, and the number of seconds for which this limit holds."""
+"""The rate limit for one resource's progress reports: a count, and a period in seconds."""
 
 
 class HostOfContext(Protocol):
@@ -95,7 +94,7 @@ class InstanceContext(Context):
     def resource_id(self) -> str:
         return stored_id(
             self._instance.resource_id
-        )  # a node has one copy at most, and names of containers cannot have its sign
+        )  # a node has at most one clone instance, and container names cannot contain its separator
 
     @property
     @override
@@ -132,7 +131,7 @@ class InstanceContext(Context):
         else:
             return None
         if definition is not None and value is not None and check_value(definition, value, name):
-            # Nobody checked the encrypted values of a backup that was restored.
+            # Encrypted values from a restored backup have never been validated.
             raise CannotComeOnlineAnywhere(f"secret property {name} has a wrong form; set it again")
         parts = secret_parts(value, has_names=definition is not None and definition.form is PropertyForm.ENVIRONMENT)
         if parts:
@@ -140,7 +139,7 @@ class InstanceContext(Context):
         return value
 
     async def read_secrets(self) -> None:
-        """Hide all secrets of the resource from now on, also those that its type has not asked for."""
+        """Mask all of the resource's secrets from now on, including those that its type has not requested."""
         for name in tuple(self._instance.secrets):
             with contextlib.suppress(CannotComeOnlineAnywhere, CannotComeOnlineHere):  # the start reports this
                 await self.secret(name)

@@ -1,7 +1,7 @@
-"""Repeat the health check that an administrator has given to a resource, while the resource is online.
+"""Periodically run a resource's user-configured health check while the resource is online.
 
-The check runs beside the resource type, so it never waits for calls of the type. This module only reports results.
-`core.group_run.failing` decides if a failed check is a failure of the resource.
+The check runs independently of the resource type, so it never waits for the type's calls. This module only reports
+results. `core.group_run.failing` decides whether a failed check is a failure of the resource.
 """
 
 from __future__ import annotations
@@ -21,19 +21,19 @@ from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
 
 STARTING_INTERVAL_S: Final = 1.0
-"""The longest pause between two tries while the resource starts, so that the end of the start is noticed soon."""
+"""The maximum interval between attempts while the resource starts, so that its readiness is noticed soon."""
 EXCUSED_PAUSE_S: Final = 1.0
-"""The pause before a check is repeated that has failed during a network outage."""
+"""The delay before a check that failed during a network outage is retried."""
 NEW_PROBLEMS: Final = (5, 60.0)
-"""How many results that differ only in their text are reported in how many seconds. Each is written to the database."""
+"""The rate limit (count, seconds) for results that differ only in their message. Each one is written to etcd."""
 
 
 class HealthCheckFailed(Exception):
-    """Raised if a health check does not succeed. The text says why."""
+    """Raised if a health check fails. The message says why."""
 
 
 class RepeatedCheck:
-    """Owns the task that repeats the health check of one resource. `changed` is called when `result` is new."""
+    """Owns the task that repeats one resource's health check. `changed` is called when `result` changes."""
 
     def __init__(self, changed: Callable[[], None], outages: Outages) -> None:
         self.result: CheckResult | None = None
@@ -43,7 +43,7 @@ class RepeatedCheck:
         self._new_problems = Allowance(*NEW_PROBLEMS)
 
     def run(self, spec: Open, processes: Processes, online_since_s: float) -> None:
-        """Try the check at once and then regularly, unless it runs with these settings already.
+        """Run the check now and then periodically, unless it is already running with these settings.
 
         `online_since_s` is the running time at which the resource came online.
         """
@@ -56,7 +56,7 @@ class RepeatedCheck:
             self._task = start_supervised(f"health check {spec.resource_id}", work)
 
     def stop(self) -> None:
-        """End the check and forget its result."""
+        """Cancel the check, and discard its result."""
         self._cancel()
         self.result, self._settings = None, ()
 
@@ -95,7 +95,7 @@ class RepeatedCheck:
 
 
 async def try_health_check(spec: Open, processes: Processes) -> str:
-    """Run the health check once. Return why it has failed, or an empty text if it has passed."""
+    """Run the health check once. Return why it failed, or "" if it passed."""
     try:
         async with asyncio.timeout(spec.health_check_timeout_ms / 1000):
             await _check(spec, processes)
@@ -113,7 +113,7 @@ async def _check(spec: Open, processes: Processes) -> None:
         case None:
             raise HealthCheckFailed("the check has a wrong form")
         case HttpCheck(url):
-            if problem := await request_from(url, 2 * spec.health_check_timeout_ms / 1000):  # our limit comes first
+            if problem := await request_from(url, 2 * spec.health_check_timeout_ms / 1000):  # our timeout is first
                 raise HealthCheckFailed(problem)
         case TcpCheck(host, port):
             await connect_to(host, port)

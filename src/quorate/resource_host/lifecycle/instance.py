@@ -1,9 +1,8 @@
-"""Run one resource in a resource host: call the resource type as `resource_host.lifecycle.state_machine` decides.
+"""Run one resource in a resource host: call its type as `resource_host.lifecycle.state_machine` decides.
 
-`handle_event` passes an event to the state machine and carries out the effects, for example calls a function of the
-resource type. When that function returns, its return is the next event.
-
-`resource_host.lifecycle.type_calls` makes the calls, and `resource_host.lifecycle.type_end` ends the resource.
+`handle_event` passes an event to the state machine and executes the effects, such as a call into the resource type.
+When that call returns, its result is the next event. `TypeCalls` makes the calls, and `TypeEnd` terminates the
+resource.
 """
 
 from __future__ import annotations
@@ -55,7 +54,7 @@ if TYPE_CHECKING:
     from quorate.resources.ocf.agent import OcfAgent
 
 SEARCH_SUFFIX: Final = "~"
-"""The end of the id under which an agent is asked for leftovers, beside the instance of the resource itself."""
+"""The id suffix of an instance that only searches for an agent's leftovers, next to the resource's own instance."""
 
 
 class ResourceHost(HostOfContext, Protocol):
@@ -65,23 +64,23 @@ class ResourceHost(HostOfContext, Protocol):
     outages: Outages
 
     def report(self, state: State | ReplicaReport) -> None:
-        """Send the state of a resource to every connected service."""
+        """Send the state of a resource to every connected daemon."""
         ...
 
     def replica_file(self, resource_id: str) -> Path:
-        """Return the path of the file with what this node must know about its replica of a resource."""
+        """Return the path of the file with the persistent state of this node's replica of a resource."""
         ...
 
     def facilities(self, instance: Instance) -> Facilities:
-        """Return the objects with which a resource type starts programs, adds addresses and so on."""
+        """Return the facilities with which a resource type starts programs, adds addresses and so on."""
         ...
 
     def held(self, resource_id: str, *, held: bool) -> None:
-        """Note if a program or address of the resource may exist."""
+        """Record whether any program or address of the resource may exist."""
         ...
 
     def catch_up(self) -> None:
-        """End the resources that the sentinel has killed during a suspension, before that looks like their failure."""
+        """Terminate the resources that the sentinel killed during a suspension, before they appear to have failed."""
         ...
 
     def release_locks(self, instance: Instance) -> None:
@@ -89,18 +88,18 @@ class ResourceHost(HostOfContext, Protocol):
         ...
 
     async def register_other_changes(self, instance: Instance) -> None:
-        """Tell the sentinel that the resource may change its node in ways that only its type can undo.
+        """Notify the sentinel that the resource may change its node in ways that only its type can undo.
 
         Raises HoldRefused.
         """
         ...
 
     async def release_other_changes(self, instance: Instance) -> None:
-        """Tell the sentinel that the type has undone all changes of the resource."""
+        """Notify the sentinel that the type has undone all of the resource's changes."""
         ...
 
     async def end_by_force(self, resource_id: str) -> None:
-        """End all programs, addresses and units of a resource without the code of its type. Raises OSError."""
+        """Forcibly remove all programs, addresses and units of a resource, bypassing its type. Raises OSError."""
         ...
 
 
@@ -117,7 +116,7 @@ class Instance:
         is_search: bool = False,
     ) -> None:
         self.is_search = is_search
-        """True if this instance only looks for leftovers of a resource that does not run here."""
+        """True if this instance only searches for leftovers of a resource that is not running here."""
         self.resource_id = spec.resource_id + SEARCH_SUFFIX * is_search
         self.spec = spec
         self.properties = properties
@@ -126,7 +125,7 @@ class Instance:
         self.moves_to = ""
         """The node to which the group moved when the resource last went offline. Empty if the group stayed."""
         self.found = ""
-        """Describes programs or addresses of the resource that were active before the cluster started the resource
+        """Describes the resource's programs or addresses that were already active before the cluster started it
         here."""
         self.reports = ProgramReports()
         """What the programs of the resource have reported since the last start."""
@@ -134,7 +133,7 @@ class Instance:
         self._waits_for_network = self._disk_hangs = False
         self._probed_token = 0
         self._lost_network_token = 0
-        """The assignment under which the resource has just lost its network, and has waited for it already."""
+        """The assignment under which the resource has just lost its network, and has already waited for it."""
         self._resource_host = resource_host
         self._waiting_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
         self.resource = phases.HostedResource(
@@ -155,12 +154,11 @@ class Instance:
         self._timer: asyncio.TimerHandle | None = None
         self._health_check = RepeatedCheck(lambda: resource_host.report(self.state()), resource_host.outages)
         self._notice_task: asyncio.Task[None] | None = None
-        """The task that gives notices to the resource type, one after the other.
+        """The task that delivers notifications to the resource type, in order.
 
-        This task is never cancelled, because each notice must be given once.
-        """
+        It is never canceled, because each notification must be delivered exactly once."""
         self.promotion: Promotion | None = None
-        """How the replica of this resource begins as primary. None for all other resources."""
+        """The parameters for promoting this resource's replica. None for resources that are not replicated."""
         self.replica: HostedReplica | None = None
         self.offline_event = asyncio.Event()
         self.offline_event.set()
@@ -171,7 +169,7 @@ class Instance:
         return type(self._type)
 
     def state(self) -> State:
-        """Return the state of the resource in the form that is sent to the service."""
+        """Return the state of the resource as it is sent to the daemon."""
         resource = self.resource
         is_transient = resource.shown.failure is FailureKind.TRANSIENT
         return State(
@@ -193,30 +191,33 @@ class Instance:
         )
 
     def _waiting_names(self) -> tuple[str, ...]:
-        """Return the properties whose new values are not used yet. A secret that was only encrypted again is none."""
+        """Return the properties whose new values are not in use yet.
+
+        A secret that was only re-encrypted does not count.
+        """
         properties, secrets = self._waiting_properties or (self.properties, self.secrets)
         old, new = ({name: one.set_by for name, one in found.items()} for found in (self.secrets, secrets))
         changed = {name for name in old.keys() | new.keys() if old.get(name) != new.get(name)}
         return tuple(sorted(changed.union(name for name in properties if properties[name] != self.properties[name])))
 
     def note_network_wait(self, waits: bool) -> None:
-        """Report if an address waits for its interface, because health checks of the group can fail meanwhile."""
+        """Report whether an address is waiting for its interface. The group's health checks can fail meanwhile."""
         is_news, self._waits_for_network = waits != self._waits_for_network, waits
         if is_news and self.is_primary:
             self._resource_host.report(self.state())
 
     def note_disk_hang(self, hangs: bool) -> None:
-        """Report if the resource cannot stop because its disk hangs. Then only a reset of the node ends its writes."""
+        """Report whether a hung disk keeps the resource from stopping. Only a node reset can then stop its writes."""
         is_news, self._disk_hangs = hangs != self._disk_hangs, hangs
         if is_news:
             self._resource_host.report(self.state())
 
     def change(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
-        """Take a changed specification of the resource.
+        """Apply a changed spec.
 
-        New intervals are used at once, but new private properties only when the resource has stopped, unless the
-        manifest says otherwise. The resource type gets a notice if the name, the group or the dependencies of the
-        resource have changed.
+        New intervals take effect immediately. New private properties take effect only once the resource has stopped,
+        unless the manifest says otherwise. The type is notified if the resource's name, group or dependencies have
+        changed.
         """
         new_notices = tuple(notices(self._type, self.spec, spec))
         if new_notices:
@@ -225,7 +226,7 @@ class Instance:
             )
         at_once = {one.name for one in self.kind.manifest.properties if one.takes_effect is TakesEffect.AT_ONCE}
         if self._has_start_note and spec != self.spec:
-            with contextlib.suppress(OSError):  # a stop with outdated values fails, and says so
+            with contextlib.suppress(OSError):  # a stop with outdated values fails, and reports that
                 self._resource_host.start_notes.update(spec, at_once)
         self.spec = spec
         self._name_replicas()
@@ -246,7 +247,7 @@ class Instance:
             self._type.replicas = tuple(Replica(node, address) for node, address in self.spec.replicas.items())
 
     def handle_event(self, event: phases.Event) -> None:
-        """Pass an event to the state machine of the resource, and carry out the effects."""
+        """Pass an event to the resource's state machine, and execute the effects."""
         self._resource_host.catch_up()
         self.resource, effects = state_machine.step(self.resource, event, running_time_s())
         if self.resource.shown.failure is FailureKind.NETWORK_LOSS:
@@ -256,7 +257,7 @@ class Instance:
         if self.resource.phase in (phases.Phase.STOPPING, phases.Phase.TERMINATING):
             self.reports.announce_stop()
         if still:
-            self._use_waiting_properties()  # a replica runs on while its resource is offline
+            self._use_waiting_properties()  # a replica keeps running while its resource is offline
             self._forget_reports()
             self.offline_event.set()
         else:
@@ -270,7 +271,7 @@ class Instance:
         self._set_timer()
 
     async def open(self) -> None:
-        """Call the function `open` of the resource type. All its exceptions are passed on."""
+        """Call the type's `open`, and propagate all its exceptions."""
         self._name_replicas()
         async with self._calls.alone("open"):
             await call_type(self._type.open)
@@ -279,9 +280,9 @@ class Instance:
             self.replica = HostedReplica(self.resource_id, self._type, file, self._calls, self)
 
     async def close(self, *, deleted: bool = False) -> None:
-        """End the resource if it runs, then call `close` of the resource type.
+        """Terminate the resource if it is running, then call the type's `close`.
 
-        If the resource was deleted, `deleted` of the resource type is called before `close`.
+        If the resource was deleted, call the type's `deleted` first.
         """
         if self.resource.phase is not phases.Phase.OFFLINE:
             self.handle_event(phases.EndWanted("closed"))
@@ -299,7 +300,7 @@ class Instance:
             self._resource_host.known_secrets.forget(self.resource_id)
 
     async def search(self, action: AgentAction) -> str:
-        """Return what `probe` of the type finds, and end it if `action` says so. Raises what the type raises."""
+        """Return what the type's `probe` finds, and stop it if `action` says so. Propagates the type's exceptions."""
         try:
             if action == "undo":
                 undo = partial(cast("OcfAgent", self._type).undo, may_use_disk=self.spec.may_use_disk)
@@ -313,7 +314,7 @@ class Instance:
             await self._calls.call("terminate", self._type.terminate)
             self._calls.forget()
 
-    # What the replica asks for
+    # ReplicaHost
     # ------------------------------------------------------------------------------------------------------------------
 
     @property
@@ -322,20 +323,20 @@ class Instance:
         return self.resource.phase is phases.Phase.ONLINE
 
     def note_held(self) -> None:
-        """Tell the resource host if something of the resource may run here."""
+        """Report to the resource host whether any part of the resource may be running here."""
         stands_by = self.replica is not None and self.replica.runs
         self._resource_host.held(self.resource_id, held=self.resource.phase is not phases.Phase.OFFLINE or stands_by)
 
     def replica_failed(self, name: str, problem: Exception) -> None:
-        """Log that a function of the resource type has failed."""
+        """Log that a call into the resource type has failed."""
         self.log(f"{name}: {readable(problem)}", level="warning")
 
     def report_replica(self, report: ReplicaReport) -> None:
-        """Send a report to the service."""
+        """Send a report to the daemon."""
         self._resource_host.report(report)
 
     async def end_standby(self) -> None:
-        """End everything of a replica that only stands by."""
+        """Terminate a replica that is only a standby."""
         if self.replica is None or not self.replica.runs or self.resource.phase is not phases.Phase.OFFLINE:
             return
         await self._end.run(self._may_force, partial(self.log, level="error"))
@@ -343,7 +344,7 @@ class Instance:
         self.note_held()
 
     async def _notify_type(self, former: asyncio.Task[None] | None, new_notices: tuple[Notice, ...]) -> None:
-        """Give notices to the resource type after it has received all former notices."""
+        """Deliver notifications to the resource type, after all previous ones."""
         if former is not None:
             await former
         for name, call in new_notices:
@@ -354,11 +355,11 @@ class Instance:
                     self._calls.log_traceback(name)
 
     def prepare(self) -> None:
-        """Call `prepare` of the resource type after its present call, unless the resource starts or runs."""
+        """Call the type's `prepare` after its current call, unless the resource is starting or running."""
         self._calls.spawn("prepare", self._prepare())
 
     def control(self, request_id: int, verb: str, body: Json, answer: Callable[[ControlAnswer], None]) -> None:
-        """Call `control` of the resource type. When `control` has returned, `answer` is called with the result."""
+        """Call the type's `control`, and pass the result to the callback `answer`."""
         self._calls.spawn("control", self._control(request_id, verb, body, answer))
 
     def log(self, text: str, *, level: LogLevel = "info") -> None:
@@ -370,12 +371,12 @@ class Instance:
                 self._resource_host.log(self.resource_id, "warning", words)
 
     def _use_waiting_properties(self) -> None:
-        """Use the properties that were changed while the resource was not offline."""
+        """Apply the properties that were changed while the resource was not offline."""
         if self._waiting_properties is not None:
             (self.properties, self.secrets), self._waiting_properties = self._waiting_properties, None
 
     def _forget_reports(self) -> None:
-        """Forget what the programs have reported, because they have ended."""
+        """Discard the programs' reports and release their locks, because the programs have exited."""
         if self.reports.uses_locks:
             self._resource_host.release_locks(self)
         self.reports = ProgramReports()
@@ -388,7 +389,7 @@ class Instance:
                 self._forget_reports()
                 self._use_waiting_properties()
                 start = self._come_online
-                # Without a wait, the group goes on with another alternative, or on another node.
+                # If the start does not wait, the group continues with another alternative, or on another node.
                 if not self.spec.is_alternative and self._lost_network_token != self.token:
                     start = partial(start_patiently, start, self._context.report_progress)
                 self._lost_network_token = 0
@@ -426,21 +427,20 @@ class Instance:
         self.handle_event(phases.CallReturned(which, problem))
 
     async def _come_online(self) -> None:
-        """Bring the resource online, but first check if the resource is already running on this node.
+        """Bring the resource online, but first probe whether it is already running on this node.
 
-        The resource may be active although the cluster did not start it. If it is already running, its policy decides:
-        the running copy is ended or adopted, or the resource does not come online. The check is done once for each
-        assignment. If the check was not finished, the next attempt repeats it.
+        It may be active although the cluster did not start it. Its policy then decides: the running service is stopped
+        or adopted, or the resource does not come online. The probe runs once per assignment. If it did not finish, the
+        next attempt repeats it.
         """
         token = self.token
         if self._probed_token != token:
-            await self._context.read_secrets()  # the command line of a program that is found may contain one
+            await self._context.read_secrets()  # the command line of a program that is found may contain a secret
             self.found, found = "", await self._probe()
             if found:
                 self._context.report_found(found)
                 if self.spec.already_running_action == "fail":
-                    # The resource must not start on other nodes either, because the running copy on this node would go
-                    # on beside it.
+                    # The resource must not start on other nodes either, because it would then run twice.
                     raise CannotComeOnlineAnywhere(
                         f"it is already running on this node, but the cluster did not start it: {found}"
                     )
@@ -452,7 +452,7 @@ class Instance:
                 await call_type(self._type.end_found)
             self._probed_token = token
         await self._paths.require(self.properties)
-        await self._write_start_note()  # first, because the sentinel needs it to end what is registered
+        await self._write_start_note()  # first, because the sentinel needs it to stop what is registered
         await self._resource_host.register_other_changes(self)
         if self.replica is None:
             await call_type(self._type.online)
@@ -467,7 +467,7 @@ class Instance:
         notes, self._has_start_note = self._resource_host.start_notes, True
         try:
             await in_thread(notes.write, self.spec, self.token, changes_more=self.kind.manifest.changes_more)
-        except OSError as problem:  # a full disk must not prevent a takeover
+        except OSError as problem:  # a full disk must not prevent a failover
             self.log(f"after a crash, the cluster will not know that it ran here: {problem}", level="warning")
 
     def _delete_start_note(self) -> None:
@@ -479,14 +479,14 @@ class Instance:
         await call_type(self._type.offline)
         if self.replica is not None:
             await self.replica.stopped()
-        # The node may stop as soon as the resource is reported as offline, so the sentinel must know it before.
+        # The node may stop as soon as the resource is reported as offline, so notify the sentinel first.
         await self._resource_host.release_other_changes(self)
         self._delete_start_note()
 
     async def _probe(self) -> str:
         try:
             return await call_type(self._type.probe)
-        except ResourceProblem as doubt:  # do not start the resource if a copy may already be active
+        except ResourceProblem as doubt:  # do not start the resource if it may already be running
             if self.spec.already_running_action == "fail":
                 raise CannotComeOnlineAnywhere(str(doubt)) from doubt
             raise
@@ -495,12 +495,12 @@ class Instance:
             return ""
 
     def _may_force(self) -> bool:
-        return self.spec.end_by_force  # an administrator can allow it while the resource does not stop
+        return self.spec.end_by_force  # an administrator can allow it while the stop is failing
 
     async def _terminate(self) -> None:
         await self._end.run(self._may_force, lambda problem: self.handle_event(phases.StopFailed(problem)))
         await self._resource_host.release_other_changes(self)
-        if self.kind.manifest.changes_more:  # other agents were only killed, and can have left files
+        if self.kind.manifest.changes_more:  # other agents were only killed, and may have left files
             self._delete_start_note()
         if self.replica is not None:
             self.replica.ended()
@@ -550,7 +550,7 @@ class Instance:
         try:
             async with self._calls.alone(f"control {verb}"):
                 reply = ControlAnswer(request_id, await call_type(partial(self._type.control, verb, body)))
-                encode(reply)  # raises an error if the result cannot be sent
+                encode(reply)  # raises if the result cannot be serialized
         except UnknownVerb:
             reply = ControlAnswer(request_id, problem=f"resource type {self.spec.type_name} has no operation {verb}")
         except (ResourceProblem, FacilityError) as problem:

@@ -1,4 +1,4 @@
-"""Define the phases, events and effects with which a resource host describes one resource (behaviours 04 §5).
+"""The phases, events and effects of a resource host's state machine for one resource (behaviours 04 §5).
 
 `resource_host.lifecycle.state_machine` decides which effects follow from an event.
 """
@@ -22,14 +22,14 @@ class Phase(enum.Enum):
 
 
 class Poll(enum.Enum):
-    """The two health checks of a resource: a quick one and a thorough one."""
+    """The two health checks of a resource: looks-alive (quick) and is-alive (thorough)."""
 
     LOOKS_ALIVE = "looks_alive"
     IS_ALIVE = "is_alive"
 
 
 class Intervals(LocalValue):
-    """Seconds between health checks of a resource, and the longest time without progress during its start or stop."""
+    """A resource's health check intervals, and its pending timeout for a start or stop without progress."""
 
     looks_alive_s: float
     is_alive_s: float
@@ -37,7 +37,7 @@ class Intervals(LocalValue):
 
 
 class ResourceStatus(LocalValue):
-    """The part of a resource's state that the resource host reports to the service."""
+    """The part of a resource's state that the resource host reports to the daemon."""
 
     state: ReportedState
     detail: str = ""
@@ -55,50 +55,47 @@ class HostedResource(LocalValue):
     checkpoint: int = 0
     silent_since_s: float = 0.0
     last_report: tuple[str, int] | None = None
-    """The text and the step of the last report of progress in this state."""
+    """The detail and step of the last progress report in this state."""
     polling: Poll | None = None
     next_looks_alive_s: float = 0.0
     next_is_alive_s: float = 0.0
     outcome: ResourceStatus = ResourceStatus(ReportedState.OFFLINE)
     locked: str = ""
-    """Why the resource type has locked the resource. Empty if the resource is not locked.
+    """Why the resource type has locked the resource, or "" if it is not locked.
 
-    The lock ends when the resource is offline (behaviours 03 §14.1: volatile).
-    """
+    The lock is released when the resource is offline (behaviours 03 §14.1: volatile)."""
     maintained: bool = False
     """True if the resource is in maintenance: failed health checks are shown, but have no effect (behaviours 03 §14.2).
 
     Maintenance ends when the resource is offline.
     """
     suspected: bool = False
-    """True if the resource type has reported a possible failure, and the thorough health check has not begun since
-    then."""
+    """True if the type has reported a possible failure, and no is-alive check has started since."""
     early_failure: ResourceStatus | None = None
-    """A failure that the resource type reported while its `online` was still running, for example because a program
-    ended."""
+    """A failure that the type reported while its `online` was still running, for example because a program exited."""
 
 
 # Events ---------------------------------------------------------------------------------------------------------------
 
 
 class OnlineWanted(LocalValue):
-    """The service wants the resource to come online."""
+    """The daemon requests that the resource come online."""
 
 
 class OfflineWanted(LocalValue):
-    """The service wants the resource to go offline in the normal way."""
+    """The daemon requests that the resource go offline gracefully."""
 
     reason: OfflineReason
 
 
 class EndWanted(LocalValue):
-    """The resource must end at once, because of a command, the end of the lease, or the end of the resource host."""
+    """The resource must be terminated immediately: on command, on lease expiry, or because the host is stopping."""
 
     detail: str
 
 
 class Call(enum.Enum):
-    """The functions of a resource type after which the resource is in another phase."""
+    """The methods of a resource type whose return changes the resource's phase."""
 
     ONLINE = "online"
     OFFLINE = "offline"
@@ -106,11 +103,10 @@ class Call(enum.Enum):
 
 
 class CallReturned(LocalValue):
-    """A function of the resource type has returned. If the function failed, `problem` says why.
+    """A method of the resource type has returned. If it failed, `problem` says why.
 
-    The event is ignored if the function does not belong to the present phase. For example, a cancelled `online` may
-    still return before `terminate` has begun. The return of a cancelled `online` does not mean that the resource has
-    ended.
+    The event is ignored if the method does not belong to the current phase. For example, a canceled `online` may still
+    return before `terminate` has started, which does not mean that the resource has stopped.
     """
 
     call: Call
@@ -120,7 +116,7 @@ class CallReturned(LocalValue):
 class StopFailed(LocalValue):
     """`terminate` has failed several times, so programs or addresses of the resource may be left.
 
-    The resource host calls `terminate` again until it succeeds.
+    The resource host retries `terminate` until it succeeds.
     """
 
     detail: str
@@ -129,7 +125,7 @@ class StopFailed(LocalValue):
 class Progress(LocalValue):
     """The resource type has reported progress while the resource is starting or stopping.
 
-    A report that equals the last one is no progress.
+    A report that equals the last one does not count.
     """
 
     detail: str
@@ -144,11 +140,11 @@ class FailureReported(LocalValue):
 
 
 class Suspected(LocalValue):
-    """The resource type reports that the resource may have failed. A thorough health check follows at once (C5)."""
+    """The resource type reports that the resource may have failed. An is-alive check follows immediately (C5)."""
 
 
 class FailureCleared(LocalValue):
-    """The resource type reports that an internal failure of the resource is over."""
+    """The resource type reports that an embedded failure is over."""
 
 
 class Locked(LocalValue):
@@ -158,7 +154,7 @@ class Locked(LocalValue):
 
 
 class MaintenanceChanged(LocalValue):
-    """Maintenance of the resource begins or ends. When maintenance ends, the resource is checked at once."""
+    """Maintenance of the resource starts or ends. When it ends, the resource is checked immediately."""
 
     on: bool
 
@@ -172,7 +168,7 @@ class CheckReturned(LocalValue):
 
 
 class Tick(LocalValue):
-    """Time has passed, so that a health check or a time limit may be due."""
+    """Time has passed, so a health check or a timeout may be due."""
 
 
 Event = (
@@ -196,27 +192,27 @@ Event = (
 
 
 class CallOnline(LocalValue):
-    """Tells the resource host to call `online` of the resource type."""
+    """Effect: call the resource type's `online`."""
 
 
 class CallOffline(LocalValue):
-    """Tells the resource host to call `offline` of the resource type."""
+    """Effect: call the resource type's `offline`."""
 
     reason: OfflineReason
 
 
 class CallTerminate(LocalValue):
-    """Tells the resource host to cancel the running functions of the resource type, and then to call `terminate`."""
+    """Effect: cancel the resource type's running calls, and then call its `terminate`."""
 
 
 class CallPoll(LocalValue):
-    """Tells the resource host to start a health check."""
+    """Effect: start a health check."""
 
     poll: Poll
 
 
 class Show(LocalValue):
-    """Tells the resource host to report the state of the resource to the service."""
+    """Effect: report the resource's state to the daemon."""
 
 
 Effect = CallOnline | CallOffline | CallTerminate | CallPoll | Show

@@ -1,4 +1,4 @@
-"""Keep what the programs of a resource have reported since its last start, and tell them about its stop."""
+"""Track what a resource's programs have reported since its last start, and notify them before it stops."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ class ProgramReports:
         self._stopping = asyncio.Event()
         self._finished = asyncio.Event()
         self.uses_locks = False
-        """True if a program has asked for a lock."""
+        """True if a program has requested a lock."""
         self.locks: set[str] = set()
         """The locks that programs of the resource have taken."""
         self._expects_notice = False
-        """True if a program has asked for a notice before the resource stops."""
+        """True if a program has subscribed to the stop notification."""
 
     @property
     def stopping(self) -> bool:
-        """True if the resource is about to stop, or stops."""
+        """True if the resource is stopping, or about to stop."""
         return self._stopping.is_set()
 
     def note_lock(self, method: str, name: str) -> None:
-        """Record that the service has given a lock to the resource (PUT), or has taken it back (DELETE)."""
+        """Record that the daemon has granted a lock to the resource (PUT), or has released it (DELETE)."""
         if method == "PUT":
             self.locks.add(name)
         elif name:
@@ -45,18 +45,18 @@ class ProgramReports:
         """Record that a program cannot become ready."""
         if not self._ready.done():
             self._ready.set_exception(ResourceFailed(reason))
-            self._ready.exception()  # nobody may be waiting for it
+            self._ready.exception()  # mark it as retrieved: there may be no waiter
 
     async def wait_until_ready(self) -> None:
         """Wait until a program has reported that it is ready. Raises ResourceFailed if it reports a failure."""
         await asyncio.shield(self._ready)
 
     def finished(self) -> None:
-        """Record that a program has done its work before the stop."""
+        """Record that a program has finished its work before the stop."""
         self._finished.set()
 
     def announce_stop(self) -> None:
-        """Answer all programs that wait for the notice."""
+        """Wake all programs that are waiting for the stop notification."""
         self._stopping.set()
 
     async def wait_for_stop(self) -> None:
@@ -65,7 +65,7 @@ class ProgramReports:
         await self._stopping.wait()
 
     async def wait_until_finished(self, limit_s: float) -> None:
-        """Announce the stop. If a program has asked for the notice, wait until it has finished, at most `limit_s`."""
+        """Announce the stop. If a program has subscribed to it, wait up to `limit_s` for that program to finish."""
         self.announce_stop()
         if self._expects_notice:
             with contextlib.suppress(TimeoutError):

@@ -1,7 +1,7 @@
-"""Run the replica of one resource in its resource host, also while the resource is offline on this node.
+"""Run one resource's replica in its resource host, even while the resource is offline on this node.
 
-The service sends the next step, and this module calls the resource type. The number of the newest assignment that the
-replica has seen, and whether its copy is complete, are on the disk before the service learns of them.
+The daemon sends the next step, and this module calls the resource type. The newest assignment number that the replica
+has seen, and whether its data are complete, are persisted before they are reported to the daemon.
 """
 
 from __future__ import annotations
@@ -26,23 +26,23 @@ from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
 REPORT_INTERVAL_S: Final = 1.0
 RETRY_S: Final = 1.0
-"""Seconds until a step that has failed is tried again."""
+"""The delay before a failed step is retried."""
 FAILURES_REPORTED: Final = 3
-"""A step must fail so often in a row until people are told. A step often fails while a new primary starts."""
+"""How many consecutive failures of a step make it a reported problem. Steps often fail while a new primary starts."""
 
 
 class Remembered(Value, frozen=True, kw_only=True):
-    """What a node must know about its replica after a restart."""
+    """The state of a node's replica that must survive a restart."""
 
     number: int = 0
     adoption: int = 0
-    """The number of the decision to adopt data, with which this copy was made."""
+    """The number of the adoption from which these data originate."""
     used_generation: int = 0
     complete: bool = False
     data: str = ""
     """The identity of the data."""
     request: str = ""
-    """The id of the last request of a person that was carried out."""
+    """The id of the last administrator request that was executed."""
 
 
 class _Changes(TypedDict, total=False):
@@ -57,7 +57,7 @@ class _Changes(TypedDict, total=False):
 
 
 class ReplicaHost(Protocol):
-    """What a replica needs of the instance of its resource."""
+    """The part of a resource's instance that its replica needs."""
 
     @property
     def is_primary(self) -> bool:
@@ -65,25 +65,25 @@ class ReplicaHost(Protocol):
         ...
 
     def note_held(self) -> None:
-        """Tell the resource host if something of the resource may run here."""
+        """Report to the resource host whether any part of the resource may be running here."""
         ...
 
     def replica_failed(self, name: str, problem: Exception) -> None:
-        """Log that a function of the resource type has failed."""
+        """Log that a call into the resource type has failed."""
         ...
 
     def report_replica(self, report: ReplicaReport) -> None:
-        """Send a report to the service."""
+        """Send a report to the daemon."""
         ...
 
 
 class HostedReplica:
-    """Carries out the newest step of one replica, and reports what the replica has."""
+    """Executes the newest step for one replica, and reports the replica's state."""
 
     def __init__(self, resource_id: str, kind: ReplicatedType, file: Path, calls: TypeCalls, host: ReplicaHost) -> None:
-        """Read what this node knows about its replica. Raises OSError and Damaged."""
+        """Load the replica's persistent state. Raises OSError or Damaged."""
         self.runs = False
-        """True if programs of a standby may run."""
+        """True if a standby's programs may be running."""
         self._resource_id, self._type, self._file, self._calls, self._host = resource_id, kind, file, calls, host
         kind.own_file = file.with_suffix(".own")
         self._remembered = Remembered()
@@ -94,30 +94,30 @@ class HostedReplica:
         self._one_write = asyncio.Lock()
         self._setting: tuple[tuple[str, ...], int] = ((), 0)
         self._order = 0
-        """The number of the last order that has changed `_setting`."""
+        """The sequence number of the last command that changed `_setting`."""
         self._follows = False
         self._since: tuple[int, ...] | None = None
-        """The position since which `_setting` is in force. None if no primary runs here."""
+        """The position since which `_setting` is in effect. None if no primary runs here."""
         self._last_report: ReplicaReport | None = None
         self._failures, self._problem = 0, ""
         self._logged: dict[str, str] = {}
-        """The logged failure of each function of the type, until the function works again."""
+        """The last logged failure of each of the type's methods, until the method succeeds again."""
         self._troubled_reports = 0
-        """How many reports in a row have found a problem."""
+        """How many consecutive reports have found a problem."""
         self._is_not_followed = False
         self._has_new_copy = False
-        """True until a copy is reported as fitting. Only then does the service order another one."""
+        """True from a rebuild until it is reported as fitting. Only then does the daemon order another one."""
         self._stopped_for: ReplicaRequest | None = None
-        """The request of a person for which the replica was stopped, until the replica has carried it out."""
+        """The administrator request for which the replica was stopped, until the request has been executed."""
         self._task = start_supervised(f"replica {resource_id}", self._run)
 
     def take(self, step: ReplicaStep) -> None:
-        """Carry out this step instead of all former ones."""
+        """Schedule this step, superseding all previous ones."""
         self._step = step
         self._changed.set()
 
     async def promote(self, promotion: Promotion, number: int, online: Callable[[], Awaitable[None]]) -> None:
-        """Begin as primary under the assignment `number`. `online` is the function of the resource type."""
+        """Promote the replica under the assignment `number`. `online` is the resource type's method."""
         self._type.promotion, self._step, self._is_not_followed = promotion, None, False
         self._failures, self._problem, self._stopped_for = 0, "", None
         await self._remember(number=number)
@@ -125,7 +125,7 @@ class HostedReplica:
             await online()
         except MembersDoNotFollow:
             self._is_not_followed = True
-            if self._last_report is not None:  # the service must know this before it orders the restart
+            if self._last_report is not None:  # the daemon must know this before it orders the restart
                 self._host.report_replica(replace(self._last_report, is_not_followed=True))
             raise
         position = await self._type.position()
@@ -133,9 +133,9 @@ class HostedReplica:
         self._changed.set()
 
     async def stopped(self) -> None:
-        """Note that the primary was stopped, and report its last position.
+        """Record that the primary has stopped, and report its last position.
 
-        That must happen before the resource counts as offline, because people may replace the data from then on.
+        This must happen before the resource counts as offline, because the data may be replaced from then on.
         """
         self.ended()
         try:
@@ -149,12 +149,12 @@ class HostedReplica:
             self._host.report_replica(last)
 
     def ended(self) -> None:
-        """Note that nothing of the replica runs any more."""
+        """Record that no part of the replica is running anymore."""
         self.runs, self._since = False, None
         self._changed.set()
 
     async def close(self) -> None:
-        """End the task of this replica. The programs have ended."""
+        """Cancel this replica's task. Its programs have already exited."""
         self._task.cancel()
         with contextlib.suppress(asyncio.CancelledError):
             await self._task
@@ -171,7 +171,7 @@ class HostedReplica:
                     await self._changed.wait()
 
     async def _carry_out(self, step: ReplicaStep) -> bool:
-        """Carry out a step. Return False if it must be tried again."""
+        """Execute a step. Return False if it must be retried."""
         try:
             await self._calls.call(step.action, lambda: self._call(step))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
@@ -186,7 +186,7 @@ class HostedReplica:
         return True
 
     def _log_failure(self, name: str, problem: Exception) -> None:
-        """Log a failure once, and not at each repetition."""
+        """Log a failure once, not on every retry."""
         if self._logged.get(name) != (text := readable(problem)):
             self._logged[name] = text
             self._host.replica_failed(name, problem)
@@ -229,7 +229,10 @@ class HostedReplica:
                 self._order = step.order
 
     async def _follow(self, primary: Replica, request: ReplicaRequest | None) -> None:
-        """Follow the primary, unless a person wants a new copy. The replica then waits until nobody relies on it."""
+        """Follow the primary, unless a rebuild was requested.
+
+        In that case, wait until nothing relies on this replica.
+        """
         self.runs = self._follows = True
         if request is not None and request.id != self._remembered.request and request != self._stopped_for:
             await self._type.stop_standby()
@@ -245,7 +248,10 @@ class HostedReplica:
         return self._stopped_for is not None and self._stopped_for.rebuilds
 
     async def _rebuild(self, primary: Replica) -> None:
-        """Get a new copy, and report its progress. Give up if the primary changes: it may never answer again."""
+        """Rebuild the replica, and report progress.
+
+        Abort if the primary changes, because it may never respond again.
+        """
         copy = start_task(call_type(lambda: self._type.rebuild(primary)), f"copy {self._resource_id}", raises=Exception)
         try:
             while not (await asyncio.wait({copy}, timeout=REPORT_INTERVAL_S))[0]:
@@ -267,7 +273,7 @@ class HostedReplica:
         return replace(details, **texts)
 
     async def _remember(self, **changes: Unpack[_Changes]) -> None:
-        """Change what is remembered, first on the disk. Changes keep their order, also if their caller is cancelled."""
+        """Update the persistent state, on disk first. Updates keep their order, even if their caller is canceled."""
 
         async def change() -> None:
             async with self._one_write:
@@ -292,12 +298,12 @@ class HostedReplica:
             os.close(folder)
 
     async def _report(self) -> None:
-        """Report what the replica has, unless a new step waits. Each question to the type takes time."""
+        """Report the replica's state, unless a new step is waiting. Each call into the type takes time."""
         primary = self._host.is_primary and self._since is not None
         fits, followers, starts_alone = True, dict[str, tuple[int, ...]](), False
         is_new = has_data = self._remembered == Remembered()  # data that cannot be read may exist
         try:
-            if is_new:  # the type must not start a program with data that another program may still use
+            if is_new:  # the type must not start a program on data that another program may still use
                 has_data = await self._calls.call("has_data", self._type.has_data)
             position = None if is_new else await self._calls.call("position", self._type.position)
             if (self._follows or position is None) and not (primary or is_new or self._changed.is_set()):
@@ -306,14 +312,14 @@ class HostedReplica:
                 followers = dict(await self._calls.call("followers", self._type.followers))
             fits = fits or self._has_new_copy
             if self._changed.is_set():
-                return  # the next report follows at once
+                return  # the next report follows immediately
             trouble, details = readable(self._type.problem()), self._details()
             starts_alone = position is not None and self._type.must_start_alone()
             self._logged.pop("position", None)
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._log_failure("position", problem)
             position, fits, trouble, details = None, True, readable(problem), NO_DETAILS
-            # The primary may be failing. If it seemed to have no followers, none of them could take over afterwards.
+            # The primary may be failing. If it reported no followers, none of them could take over afterwards.
             followers = dict.fromkeys(self._setting[0] if primary else (), ())
         self._troubled_reports = self._troubled_reports + 1 if trouble else 0
         if position is not None and self._remembered.complete and position.data != self._remembered.data:

@@ -1,4 +1,4 @@
-"""Keep a resource type from using a path that an ordinary user of this node can change (decision 0222)."""
+"""Keep a resource type from using a path that an unprivileged user of this node can modify (decision 0222)."""
 
 from __future__ import annotations
 
@@ -22,6 +22,6 @@ class SafePaths:
         self._disk = DiskWork("its disk", DISK_LIMIT_S)
 
     async def require(self, values: Mapping[str, PropertyValue]) -> None:
-        """Raise CannotComeOnlineHere if root must not use a path. Its folders may have other owners on other nodes."""
+        """Raise CannotComeOnlineHere if root must not use a path. Directory ownership can differ between nodes."""
         if refusal := await path_refusal(self._definitions, values, CHECKED_BEFORE_START, self._disk):
             raise CannotComeOnlineHere(refusal)

@@ -1,4 +1,4 @@
-"""Repeat the start of a resource while something that it needs is missing for a moment (decision 0217)."""
+"""Retry the start of a resource while something that it needs is temporarily missing (decision 0217)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PAUSE_S: Final = 0.2
 
 
 async def start_patiently(start: Callable[[], Awaitable[None]], report: Callable[[str, int], None]) -> None:
-    """Call `start` until it no longer raises MissingForNow. After SHORT_FAULT_MS, pass this error on."""
+    """Retry `start` while it raises MissingForNow. After `SHORT_FAULT_MS`, propagate the error."""
     clock = asyncio.get_running_loop()
     end_s = clock.time() + SHORT_FAULT_MS / 1000
     for attempt in itertools.count():

@@ -1,11 +1,11 @@
-"""Decide what a resource host does next with one resource (behaviours 03 §1.2, behaviours 04 sections 5 and 7).
+"""The state machine of one resource in a resource host (behaviours 03 §1.2, behaviours 04 sections 5 and 7).
 
 `step(resource, event, now)` returns the new state and the effects. `deadline(resource)` returns when `Tick` is due.
-Both functions only calculate, and `resource_host.lifecycle.instance` carries out the effects. Commands are not queued:
-the state only records if the resource should be online or offline now. As soon as no function of the resource type is
-running, the resource starts or stops accordingly.
+Both are pure functions, and `resource_host.lifecycle.instance` executes the effects. Commands are not queued: the state
+only records whether the resource should be online or offline now. As soon as no call into the resource type is running,
+the resource starts or stops accordingly.
 
-    phase        what runs     online wanted          offline wanted             terminate, failure, lease over
+    phase        what runs     online requested       offline requested          terminate, failure, lease expiry
     OFFLINE      nothing       call online: STARTING  stay                       stay
     STARTING     `online`      stay                   TERMINATING, then OFFLINE  TERMINATING
     ONLINE       the resource  stay                   call offline: STOPPING     TERMINATING
@@ -13,8 +13,8 @@ running, the resource starts or stops accordingly.
     TERMINATING  `terminate`   remember               stay                       stay
 
 A failure is reported only after `terminate` has returned. So both FAILED and OFFLINE mean that all programs and
-addresses of the resource have ended. Until `terminate` has returned, the reported state is STOPPING, or
-UNABLE_TO_STOP if `terminate` fails again and again.
+addresses of the resource are gone. Until then, the reported state is STOPPING, or UNABLE_TO_STOP if `terminate` keeps
+failing.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ from quorate.resource_host.lifecycle.phases import (
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
 STEADY_S: Final = 5.0
-"""A resource that fails sooner after its start serves nobody, so no such failure is transient."""
+"""The uptime after which a failure can count as transient. A resource that fails sooner serves no clients."""
 
 
 def deadline(resource: HostedResource) -> float | None:
@@ -69,7 +69,7 @@ def deadline(resource: HostedResource) -> float | None:
 
 
 def awaited_call(phase: Phase) -> Call | None:
-    """Return the function of the resource type that must return before `phase` can end."""
+    """Return the method of the resource type that must return before `phase` can end."""
     match phase:
         case Phase.STARTING:
             return Call.ONLINE
@@ -84,7 +84,7 @@ def awaited_call(phase: Phase) -> Call | None:
 
 
 def step(resource: HostedResource, event: Event, now_s: float) -> Step:
-    """Return the new state of the resource after an event, and the effects that the resource host must carry out."""
+    """Return the resource's new state after an event, and the effects that the resource host must execute."""
     match event:
         case OnlineWanted():
             return _start_if_wanted(replace(resource, wanted_online=True), now_s)
@@ -197,8 +197,8 @@ def _call_returned(resource: HostedResource, problem: ResourceStatus | None, now
             )
             return _with_status(resource, ResourceStatus(ReportedState.ONLINE), now_s), (Show(),)
         case Phase.STARTING:
-            # The resource host must not try again to start a resource that cannot start. The restart policy of the
-            # resource decides (behaviours 03 section 7).
+            # The resource host must not retry a failed start. The resource's restart policy decides (behaviours 03
+            # section 7).
             outcome = problem or resource.early_failure or ResourceStatus(ReportedState.FAILED)
             return _end(replace(resource, wanted_online=False), outcome, now_s)
         case Phase.STOPPING if problem is None:
@@ -239,9 +239,9 @@ def _failure_reported(resource: HostedResource, kind: FailureKind, detail: str, 
 
 
 def _suspected(resource: HostedResource) -> Step:
-    """Start the thorough health check of the resource now.
+    """Start an is-alive check now.
 
-    If this check is already running, repeat it afterwards, because the running check may have begun before the failure.
+    If one is already running, repeat it afterwards, because it may have started before the failure.
     """
     if resource.phase is Phase.STARTING or (resource.phase is Phase.ONLINE and resource.polling is Poll.IS_ALIVE):
         return replace(resource, suspected=True), ()
@@ -286,9 +286,9 @@ def _maintenance_changed(resource: HostedResource, now_s: float, *, on: bool) ->
 
 
 def _ignore_failure(resource: HostedResource, detail: str) -> Step:
-    """Keep the resource online. In maintenance, show that a health check has failed.
+    """Keep the resource online. In maintenance, report that a health check has failed.
 
-    If the resource type has reported an internal failure, that failure stays visible instead.
+    An embedded failure that the resource type has reported stays visible instead.
     """
     shown = ResourceStatus(ReportedState.ONLINE, f"in maintenance, failure ignored: {detail}" if detail else "")
     if not resource.maintained or resource.shown.failure is not None or shown == resource.shown:
@@ -301,7 +301,7 @@ def _tick(resource: HostedResource, now_s: float) -> Step:
     if due_s is None or now_s < due_s:
         return resource, ()
     if resource.phase is Phase.ONLINE:
-        # If both health checks are due, only the thorough one runs. A missed check is not repeated (behaviours 04 §7).
+        # If both checks are due, only is-alive runs. A missed check is not made up (behaviours 04 §7).
         poll = Poll.IS_ALIVE if now_s >= resource.next_is_alive_s else Poll.LOOKS_ALIVE
         return replace(resource, polling=poll), (CallPoll(poll),)
     silence = f"no progress for {resource.intervals.pending_s:g} s"

@@ -1,6 +1,6 @@
-"""Call the functions of one resource type: one at a time, and with a time limit.
+"""Call the methods of one resource type: one at a time, and with a timeout.
 
-`terminate` is an exception: it interrupts the other calls (`resource_host.lifecycle.type_end`).
+`terminate` is an exception: it interrupts the other calls (`TypeEnd`).
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ Result = TypeVar("Result")
 
 
 class TypeCalls:
-    """The calls of the resource type of one resource. `log` writes to the cluster log."""
+    """Serializes and tracks the calls into one resource's type. `log` writes to the cluster log."""
 
     def __init__(
         self, resource_id: str, table: CallTable, log: Callable[[str, LogLevel, str], None], deadlock_timeout_ms: int
@@ -36,29 +36,29 @@ class TypeCalls:
         self.limit(deadlock_timeout_ms)
 
     def limit(self, deadlock_timeout_ms: int) -> None:
-        """Set the longest duration of each further call."""
+        """Set the timeout for all further calls."""
         self._limit_s = NEVER_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
         self._table.limits_s[self._resource_id] = self._limit_s
 
     def forget(self) -> None:
-        """Forget the limit, because the resource is closed."""
+        """Remove the timeout, because the resource is closed."""
         self._table.limits_s.pop(self._resource_id, None)
 
     @contextlib.asynccontextmanager
     async def alone(self, name: str, *, pending: bool = False) -> AsyncIterator[None]:
-        """Wait until no other call runs. Then list the call `name` for the watchdog thread during this context."""
+        """Wait until no other call runs, then register `name` with the watchdog thread for the `with` block."""
         async with self._one_call:
             with self.listed(name, pending=pending):
                 yield
 
     @contextlib.contextmanager
     def listed(self, name: str, *, pending: bool = False) -> Iterator[None]:
-        """List a call for the watchdog thread during this context, but do not wait for other calls."""
+        """Register a call with the watchdog thread for the `with` block, without waiting for other calls."""
         with self._table.running(self._resource_id, name, self._limit_s, pending=pending):
             yield
 
     def spawn(self, name: str, work: Coroutine[Any, Any, None]) -> None:
-        """Make calls in a task of their own, which `interrupt` can cancel."""
+        """Run `work` in its own task, which `interrupt` can cancel."""
         _ = self._start(name, work)
 
     def _start(self, name: str, work: Coroutine[Any, Any, Result], *raises: type[Exception]) -> asyncio.Task[Result]:
@@ -68,7 +68,10 @@ class TypeCalls:
         return task
 
     async def call(self, name: str, call: Callable[[], Awaitable[Result]]) -> Result:
-        """Return the result of one call. Raise what it raises, or ResourceFailed if it was interrupted."""
+        """Make one call and return its result.
+
+        Propagate its exception, or raise ResourceFailed if it was interrupted.
+        """
 
         async def work() -> Result:
             async with self.alone(name, pending=True):
@@ -81,7 +84,7 @@ class TypeCalls:
         return task.result()
 
     def interrupt(self) -> list[asyncio.Task[Any]]:
-        """Cancel all running calls, and return their tasks, which can take time to end."""
+        """Cancel all running calls, and return their tasks, which can take time to finish."""
         cancelled = [task for task in self._running if not task.done()]
         for task in cancelled:
             task.cancel()
@@ -89,11 +92,11 @@ class TypeCalls:
         return cancelled
 
     def log_traceback(self, name: str) -> None:
-        """Log the exception that is being handled, which the call `name` has raised."""
-        if isinstance(problem := sys.exception(), ResourceProblem):  # no bug: the type has said what is wrong
+        """Log the exception that is being handled, which the call `name` raised."""
+        if isinstance(problem := sys.exception(), ResourceProblem):  # not a bug: the type has said what is wrong
             self._log(self._resource_id, "error", readable(f"{name}: {problem}"))
             return
         *before, text = traceback.format_exc().splitlines(keepends=True)
-        while before and len(before[-1] + text) < LOG_TEXT_LIMIT - 20:  # whole lines, so that no secret is divided
+        while before and len(before[-1] + text) < LOG_TEXT_LIMIT - 20:  # whole lines, so that no secret is split
             text = before.pop() + text
         self._log(self._resource_id, "error", readable(f"{name}: …{text}"))

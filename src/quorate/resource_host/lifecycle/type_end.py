@@ -1,7 +1,7 @@
-"""End everything of a resource with `terminate` of its type, again and again until that has succeeded.
+"""Terminate a resource by calling its type's `terminate`, and retry until that succeeds.
 
-The other functions of the type are cancelled before. If one of them has not ended by then, `terminate` is called again
-after its end, because it may have started a program in between.
+The type's other calls are canceled first. If one of them is still unwinding, `terminate` is called again after it has
+finished, because it may have started a program in between.
 """
 
 from __future__ import annotations
@@ -15,28 +15,25 @@ from quorate.resource_host.type_code import call_type, readable
 from quorate.sdk.resource_type import LogLevel, ResourceType
 
 UNWIND_LIMIT_S: Final = 0.05
-"""Seconds to wait for cancelled functions of the resource type before `terminate` is called.
+"""How long to wait for the type's canceled calls before `terminate` is called.
 
-This limit must be short, because the time for ending resources (G) is only 100 ms in the profile `fast`.
-"""
+It must be short, because the time for stopping resources (G) is only 100 ms in the profile `fast`."""
 TERMINATE_AGAIN_S: Final = 0.25
-"""Seconds until a `terminate` that raised an exception is called again."""
+"""The delay before a `terminate` that raised an exception is retried."""
 FAILURES_MOST: Final = 4
-"""If `terminate` fails this many times, the resource counts as impossible to stop.
+"""If `terminate` fails this many times, the resource counts as unable to stop.
 
-The programs and addresses of such a resource are ended by force, or the failure is reported.
-"""
+Its programs and addresses are then removed by force, or the failure is reported."""
 STOP_FAILED_AGAIN_S: Final = 2.0
-"""Seconds between further calls of `terminate` after a stop has failed.
+"""The interval between further `terminate` calls after a failed stop.
 
-A person may remove the cause in the meantime.
-"""
+An administrator may fix the cause in the meantime."""
 
 
 class TypeEnd:
-    """Ends everything of one resource.
+    """Terminates one resource.
 
-    `end_by_force` ends its programs and addresses without the code of its type, and raises OSError if that fails.
+    `end_by_force` removes its programs and addresses, bypassing its type, and raises OSError if that fails.
     """
 
     def __init__(
@@ -50,10 +47,10 @@ class TypeEnd:
         self._problem = ""
 
     async def run(self, may_force: Callable[[], bool], on_failure: Callable[[str], None]) -> None:
-        """Return when everything has ended.
+        """Return once nothing of the resource is left.
 
-        If `terminate` has failed several times, end the resource by force as soon as `may_force` returns True. If that
-        is not allowed or not enough, call `on_failure` with the reason, and go on.
+        After several failures of `terminate`, clean up by force as soon as `may_force` returns True. If that is not
+        allowed or not enough, call `on_failure` with the reason, and keep retrying.
         """
         cancelled = self._calls.interrupt()
         if cancelled:
@@ -68,9 +65,9 @@ class TypeEnd:
             await asyncio.sleep(TERMINATE_AGAIN_S if failures < FAILURES_MOST else STOP_FAILED_AGAIN_S)
 
     async def _ends(self, cancelled: list[asyncio.Task[Any]]) -> bool:
-        """Call `terminate` of the resource type. Return True if all programs and addresses of the resource have ended.
+        """Call the type's `terminate`. Return True if all of the resource's programs and addresses are gone.
 
-        If a cancelled function was still running, call `terminate` again after the end of that function.
+        If a canceled call was still running, call `terminate` again after it has finished.
         """
         with self._calls.listed("terminate"):
             while True:
@@ -86,9 +83,9 @@ class TypeEnd:
                 await asyncio.wait(cancelled)
 
     async def _has_ended_by_force(self) -> bool:
-        """End the programs and addresses of the resource without its type, in the same way as at the end of a lease.
+        """Remove the resource's programs and addresses without its type, as on lease expiry.
 
-        Return True if resources of this type use nothing else that would have to be ended.
+        Return True if resources of this type use nothing else that would need cleaning up.
         """
         with self._calls.listed("end by force"):
             try:

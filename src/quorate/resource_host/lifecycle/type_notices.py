@@ -1,4 +1,4 @@
-"""Tell a resource type that the name, the group or the dependencies of its resource have changed (decision 0112)."""
+"""Notify a resource type that its resource's name, group or dependencies have changed (decision 0112)."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from quorate.sdk.resource_type import ResourceType
 from quorate.wire.host_channel import Open
 
 Notice = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
-"""The name of a notice, for logs and time limits, and the function that gives the notice to the resource type."""
+"""The name of a notification, for logs and timeouts, and the callback that delivers it."""
 
 
 def notices(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notice]:
-    """Return the notices that a resource type must get after a change of the specification, in the right order.
+    """Yield, in order, the notifications that a resource type must get after a spec change.
 
-    In the notices, other resources have their present names, or their last names if they no longer exist.
+    Other resources appear under their current names, or under their last names if they no longer exist.
     """
     if before.name != now.name:
         yield "renamed", partial(type_object.renamed, before.name)
     if not before.group_id or not now.group_id:
-        return  # a service of an older release does not send the ids of groups
+        return  # a daemon of an older release does not send group ids
     if before.group_id != now.group_id:
         yield "leaving group", partial(type_object.leaving_group, before.group)
         yield "joining group", partial(type_object.joining_group, now.group)

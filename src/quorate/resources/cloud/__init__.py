@@ -1,1 +1,1 @@
-"""The resource type Cloud Address, and what it asks of each provider."""
+"""The resource type Cloud Address and its cloud providers."""

@@ -1,4 +1,4 @@
-"""Ask a cloud where an address points, and point it at this node. Each provider's own command does that."""
+"""Query and change the target of a cloud address, using each provider's own CLI."""
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
 
@@ -24,22 +24,22 @@ from quorate.sdk.facilities import CallEnd
 
 METADATA_LIMIT_S: Final = 1.0
 POINTS_ELSEWHERE: Final = 3
-"""The exit code with which a command answers `check`. Programs often exit with 1 or 2 after an error."""
+"""The exit code of `check` if the address points elsewhere. Not 1 or 2, which programs often use for errors."""
 
 T = TypeVar("T")
 Run = Callable[[Sequence[str], Mapping[str, str]], Awaitable[CallEnd]]
-"""Runs a command with further environment variables. Raises CloudError if the command cannot start."""
+"""Runs a command with extra environment variables. Raises CloudError if the command cannot start."""
 
 
 class CloudError(Exception):
-    """Raised if the cloud gave no answer, or refused a request. The text says why."""
+    """Raised if the cloud does not respond or rejects a request. The message says why."""
 
 
 class Provider(ABC):
-    """The calls for one address. All methods raise CloudError."""
+    """A cloud provider's operations on one address. All methods raise CloudError."""
 
     package: ClassVar[str] = ""
-    """The Debian package with the command."""
+    """The Debian package that contains the provider's CLI."""
 
     def __init__(self, settings: Settings, run: Run) -> None:
         self._settings, self._run, self._address = settings, run, ip_address(settings.address)
@@ -51,18 +51,18 @@ class Provider(ABC):
 
     @abstractmethod
     async def identify(self) -> None:
-        """Learn the id of this node, and check that it can get the address. This needs no command and no secret."""
+        """Look up this node's id and check that it can take the address. Needs neither the CLI nor credentials."""
 
     @abstractmethod
     async def elsewhere(self) -> str:
-        """Return where the address points, or an empty text if it points at this node."""
+        """Return the current target of the address, or "" if it is this node."""
 
     @abstractmethod
     async def assign(self) -> None:
-        """Ask the cloud to point the address at this node. The cloud can accept this, and do it later or never."""
+        """Request that the address point at this node. The cloud may accept the request and apply it late or never."""
 
     async def obstacle(self) -> str:
-        """Return why no traffic arrives although the address points at this node, or an empty text."""
+        """Return why no traffic arrives although the address points at this node, or ""."""
         return ""
 
     async def _metadata(self, path: str, headers: Mapping[str, str], method: str = "GET") -> str:
@@ -94,7 +94,7 @@ class Provider(ABC):
         return f"{self.program} {end.words}" + (f": {last}" if last else "")
 
     def _read(self, output: str, kind: type[T]) -> T:
-        """Return the JSON in the output of a command, which can also have lines with warnings."""
+        """Parse the JSON in a command's output, skipping any warning lines."""
         for start in re.finditer(r"^[\[{]", output, re.MULTILINE):
             with contextlib.suppress(ValueError, msgspec.ValidationError):
                 return msgspec.convert(json.JSONDecoder().raw_decode(output, start.start())[0], kind)
@@ -122,7 +122,7 @@ class _Aws(Provider):
 
     @abstractmethod
     async def _choose_card(self, ask: Callable[[str], Awaitable[str]]) -> str:
-        """Return the hardware address of the network interface that gets the traffic."""
+        """Return the MAC address of the network interface that should receive the traffic."""
 
     def _is_in(self, networks: str) -> bool:
         try:
@@ -175,7 +175,7 @@ class AwsRoute(_Aws):
             try:
                 verb = "create-route" if table in self._without_route else "replace-route"
                 await self._ec2(verb, "--route-table-id", table, *route)
-            except CloudError as problem:  # the clients behind the other tables can still be served
+            except CloudError as problem:  # clients behind the other route tables can still be served
                 problems.append(problem)
         if problems:
             raise problems[0]
@@ -203,7 +203,7 @@ class AwsPrivate(_Aws):
 
     @override
     async def elsewhere(self) -> str:
-        # Other VPCs can have the same address, so only this node's own interface is asked.
+        # Other VPCs can use the same address, so query only this node's interface.
         query = "NetworkInterfaces[].PrivateIpAddresses[].PrivateIpAddress"
         which = ("--network-interface-ids", self._interface, "--query", query)
         own = self._read(await self._ec2("describe-network-interfaces", *which), list[str])
@@ -218,7 +218,7 @@ class AwsPrivate(_Aws):
 class _FloatingIp(msgspec.Struct, frozen=True):
     id: int
     ip: str
-    """An IPv4 address, or an IPv6 network of 64 bits. Some versions of `hcloud` leave out its length."""
+    """An IPv4 address or an IPv6 /64. Some versions of `hcloud` omit the prefix length."""
     server: int | None = None
 
 
@@ -260,7 +260,7 @@ class Hetzner(Provider):
 
 
 class Command(Provider):
-    """Any other provider, for which the administrator has written a program."""
+    """Any other provider, driven by a program that the administrator supplies."""
 
     @property
     def _words(self) -> list[str]:
@@ -273,7 +273,7 @@ class Command(Provider):
 
     @override
     async def identify(self) -> None:
-        """Do nothing: the program knows its node."""
+        """Do nothing: the program identifies the node itself."""
 
     @override
     async def elsewhere(self) -> str:

@@ -1,10 +1,10 @@
-"""The resource type Cloud Address: tells a cloud which node gets the traffic for an address (decision 0256).
+"""The resource type Cloud Address: points a cloud's routing for an address at the owner (decision 0256).
 
-The address itself is an IP Address, which needs the lease. So a cloud that is wrong or late causes no answer, but
-never answers from two nodes. An error of the cloud is an embedded failure, and never stops anything.
+The address itself is an IP Address resource, which needs the lease. So wrong or late cloud routing can cause an outage,
+but never responses from two nodes. A cloud error is an embedded failure and never stops anything.
 
-A stop does not call the cloud. So it cannot fail, and cannot take the address from the next owner. A request of the
-previous owner can still arrive late. Therefore the owner reads again and again, and corrects what it finds.
+A stop does not call the cloud, so it can neither fail nor take the address from the next owner. A request from the
+previous owner can still arrive late, so the owner polls the cloud and corrects the target.
 """
 
 from __future__ import annotations
@@ -31,17 +31,17 @@ from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
 READ_PAUSES_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
-"""The pauses between reads after the address has arrived. The last one is repeated."""
+"""The polling intervals once the address points at this node. The last one repeats."""
 RETRY_PAUSES_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
-"""The pauses after attempts that failed. They grow, because clouds limit the rate of requests."""
+"""The backoff delays after failed attempts. They grow because clouds rate-limit requests."""
 MANY_CORRECTIONS: Final = 3
 CORRECTION_PERIOD_S: Final = 600.0
 CHECK_LIMIT_S: Final = 0.5
-"""The longest wait for the metadata service in `check_node`."""
+"""The timeout for the metadata service in `check_node`."""
 
 
 class CloudAddress(ResourceType):
-    """A resource that keeps one address of a cloud pointed at its node."""
+    """A resource that keeps one cloud address pointed at its node."""
 
     manifest: ClassVar[Manifest] = MANIFEST
     _keeper: asyncio.Task[None] | None = None
@@ -50,7 +50,7 @@ class CloudAddress(ResourceType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check that this node has the command, and that it is a machine of the provider that can get the address."""
+        """Check that the provider's CLI is installed, and that this node can take the address in that cloud."""
         settings = self.read_settings(Settings)
         provider = PROVIDERS[settings.provider](settings, self._run)
         if settings.provider == "command":
@@ -80,7 +80,7 @@ class CloudAddress(ResourceType):
 
     @override
     async def online(self) -> None:
-        """Point the address at this node. Return when a read confirms that, or after `start_wait_ms`."""
+        """Point the address at this node. Return when the cloud confirms it, or after `start_wait_ms`."""
         await self.terminate()
         settings, arrived = self.read_settings(Settings), asyncio.Event()
         self._problem, self._is_starting = (
@@ -92,19 +92,17 @@ class CloudAddress(ResourceType):
             async with asyncio.timeout(settings.start_wait_ms / 1000):
                 await arrived.wait()
         self._is_starting = False
-        if (
-            self._problem
-        ):  # the host takes embedded failures only from a resource that is online, so `is_alive` reports it
+        if self._problem:  # the host accepts embedded failures only from an online resource, so `is_alive` reports it
             self.context.suspect_failure(self._problem)
 
     @override
     async def offline(self) -> None:
-        """End a running call, and leave the address where it is."""
+        """Cancel any running call, and leave the address where it is."""
         await self.terminate()
 
     @override
     async def terminate(self) -> None:
-        """End a running call, and leave the address where it is."""
+        """Cancel any running call, and leave the address where it is."""
         if self._keeper is not None:
             self._keeper.cancel()
             await asyncio.wait({self._keeper})
@@ -112,13 +110,13 @@ class CloudAddress(ResourceType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True while the resource is online, whatever the cloud does."""
+        """Return True while the resource is online, regardless of the cloud's state."""
         if self._keeper is not None and self._problem:
             self._report(self._problem)
         return self._keeper is not None
 
     async def _keep(self, settings: Settings, arrived: asyncio.Event) -> None:
-        """Point the address at this node, and do that again each time that it points elsewhere."""
+        """Point the address at this node, and reassign it whenever it points elsewhere."""
         provider, address = PROVIDERS[settings.provider](settings, self._run), settings.address
         clock, corrections_s, target = asyncio.get_running_loop(), list[float](), ""
         while True:
@@ -176,13 +174,13 @@ class CloudAddress(ResourceType):
 
 
 async def _fetch(provider: Provider) -> str:
-    """Try once to point the address at this node. Return why it does not point here afterwards, or an empty text."""
+    """Try once to point the address at this node. Return why it still points elsewhere, or ""."""
     refusal = ""
     try:
         await provider.identify()
         try:
             await provider.assign()
-        except CloudError as problem:  # the address can be here anyway
+        except CloudError as problem:  # the address may point here anyway
             refusal = str(problem)
         target = await provider.elsewhere()
     except CloudError as problem:
@@ -195,7 +193,7 @@ def _pauses(pauses_s: Sequence[float]) -> itertools.chain[float]:
 
 
 def _rivalry(address: str, corrections_s: Sequence[float]) -> str:
-    """Return a warning if the address had to be taken back often, otherwise an empty text."""
+    """Return a warning if the address had to be reassigned often, or ""."""
     if len(corrections_s) < MANY_CORRECTIONS:
         return ""
     return f"somebody else moves {address} again and again; look for another cluster or a script that manages it"

@@ -1,1 +1,1 @@
-"""Find and load resource types that others have written."""
+"""Find and load custom (third-party) resource types."""

@@ -1,4 +1,4 @@
-"""The program that loads one resource type and prints its manifest. The service starts it (`own_types`)."""
+"""A subprocess that loads one resource type and prints its manifest. The daemon starts it (`own_types`)."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from quorate.resources.loading.own_types import ManifestAnswer, TypeUnusable, ma
 
 
 def main() -> None:
-    """Load the type that the first argument names, and print a ManifestAnswer. What the type prints is dropped.
+    """Load the type named by the first argument, and print a `ManifestAnswer`. Discard the type's own output.
 
-    If the second argument is `-`, the standard input has the code of the type.
+    If the second argument is `-`, read the type's source code from stdin.
     """
     name, code = sys.argv[1], sys.stdin.buffer.read() if sys.argv[2:] == ["-"] else None
     with os.fdopen(os.dup(1), "wb") as answer, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device

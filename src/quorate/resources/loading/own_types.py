@@ -1,11 +1,11 @@
-"""Find resource types that others have written: registered ones, files of this node, and those in Python packages.
+"""Find custom resource types: registered types, files on this node, and Python packages.
 
-A type `disk_scrub` is the first of these that exists: the node's copy of the registered type, the file
-/etc/quorate/types/disk_scrub.py, or an entry point `disk_scrub` of the group `quorate.types` in an installed package.
-`module:Class` names any class that Python can import.
+The name `disk_scrub` resolves to the first of these that exists: this node's copy of the registered type, the file
+/etc/quorate/types/disk_scrub.py, or the entry point `disk_scrub` in the group `quorate.types`. `module:Class` names any
+importable class.
 
-Only resource hosts and the command line load such code (`load_type`). In the service, code that never returns would
-stop the whole node. So the service asks a process of its own for the manifest (`read_manifest`).
+Only resource hosts and the CLI load such code (`load_type`). In the daemon, code that hangs would stall the whole node,
+so the daemon reads the manifest in a subprocess (`read_manifest`).
 """
 
 from __future__ import annotations
@@ -37,38 +37,38 @@ from quorate.sdk.resource_type import ResourceType
 ENTRY_POINTS: Final = "quorate.types"
 ANSWER_LIMIT_S: Final = 10.0
 RETRY_S: Final = 60.0
-"""Seconds until a type is loaded again that was not loaded in time. The machine may have been busy."""
+"""Seconds before retrying a type whose load timed out. The machine may have been busy."""
 
 _CLASS: Final = re.compile(r"[\w.]{1,200}:\w{1,100}")
 
 
 class TypeUnusable(ValueError):
-    """Raised if this node cannot use a type. The text says why."""
+    """Raised if this node cannot use a type. The message says why."""
 
 
 class _NoAnswer(Exception):
-    """Raised if the process that loads a type does not answer."""
+    """Raised if the subprocess that loads a type returns no valid response."""
 
 
 class ManifestAnswer(Value, frozen=True, kw_only=True):
-    """What the process that loads a type answers: its manifest, or why the type cannot be used."""
+    """The result of the subprocess that loads a type: the manifest, or why the type is unusable."""
 
     manifest: Manifest | None = None
     problem: str = ""
 
 
 def types_folder() -> Path:
-    """Return the folder with the files of types that only this node has."""
+    """Return the directory of the type files that are local to this node."""
     return Path(os.environ.get("QUORATE_ROOT", "/")) / "etc/quorate/types"
 
 
 def _registered_folder() -> Path:
-    """Return the folder in which the service keeps the files of registered types (`FilePaths.registered_types`)."""
+    """Return the directory in which the daemon keeps registered types (`FilePaths.registered_types`)."""
     return Path(os.environ.get("QUORATE_ROOT", "/")) / "var/lib/quorate/types"
 
 
 def _folders() -> list[Path]:
-    """Return the folders with types that this user can read. Only root can read that of the registered types."""
+    """Return the type directories that this user can read. Only root can read the registered types."""
     return [folder for folder in (_registered_folder(), types_folder()) if os.access(folder, os.R_OK | os.X_OK)]
 
 
@@ -87,16 +87,16 @@ def own_type_names() -> tuple[str, ...]:
 def load_type(name: str) -> type[ResourceType]:
     """Return the class of a type. Raises TypeUnusable.
 
-    If the file of the type has changed, its new code is loaded. For a package, a process keeps the code that it has.
+    A type file is reloaded if it has changed. A package is loaded only once per process.
     """
     place = _place(name)
     return load_from(place, _changed_ns(place))
 
 
 def read_manifest(name: str) -> Manifest:
-    """Return the manifest of a type, without loading its code into this process. Raises TypeUnusable.
+    """Return the manifest of a type without loading its code into this process. Raises TypeUnusable.
 
-    The answer is kept until the file of the type changes, or the version of its package.
+    The result is cached until the type's file or package version changes.
     """
     place = _place(name)
     version = f"{place} {_changed_ns(place)} {_package_version(name)}"
@@ -114,7 +114,7 @@ def read_manifest(name: str) -> Manifest:
 
 
 def read_manifest_of_code(name: str, code: str) -> Manifest:
-    """Return the manifest of a type that has no file yet. Another process runs the code. Raises TypeUnusable."""
+    """Return the manifest in a type's source code, which runs in a subprocess. Raises TypeUnusable."""
     try:
         answer = _run_reader(name, "-", code=code.encode())
     except _NoAnswer:
@@ -125,7 +125,7 @@ def read_manifest_of_code(name: str, code: str) -> Manifest:
 
 
 def _place(name: str) -> Path | str:
-    """Return the file of a type, or the place `module:Class` of its class. Raises TypeUnusable."""
+    """Return the file of a type, or its import path `module:Class`. Raises TypeUnusable."""
     if ":" in name:
         if not _CLASS.fullmatch(name):
             raise TypeUnusable(f"{quoted(name)} does not have the form module:Class")
@@ -142,7 +142,7 @@ def _entry_point(name: str) -> EntryPoint | None:
 
 
 def _package_version(name: str) -> str:
-    """Return name and version of the package that contains the type, or an empty text if it is not in a package."""
+    """Return the name and version of the package that contains the type, or "" if there is none."""
     entry_point = _entry_point(name)
     package = entry_point.dist if entry_point is not None else None
     return f"{package.name} {package.version}" if package is not None else ""
@@ -151,7 +151,7 @@ def _package_version(name: str) -> str:
 def versioned_manifest(name: str) -> Manifest:
     """Load a type, and return its manifest with the version of its code. Raises TypeUnusable.
 
-    The version is that of the package, or the beginning of a digest of the file.
+    The version is the package version, or a prefix of the file's digest.
     """
     kind, place = load_type(name), _place(name)
     version = "" if isinstance(place, Path) else _package_version(name)
@@ -169,22 +169,22 @@ def manifest_in_code(name: str, code: bytes) -> Manifest:
 
 
 def _changed_ns(place: Path | str) -> int:
-    """Return when the file of a type was changed, or 0 for a type in a package."""
+    """Return the mtime of a type's file, or 0 for a type in a package."""
     return place.stat().st_mtime_ns if isinstance(place, Path) and place.exists() else 0
 
 
 @functools.cache
 def load_from(place: Path | str, changed_ns: int = 0) -> type[ResourceType]:
-    """Return the class of the type in a file, or at the place `module:Class`. Raises TypeUnusable.
+    """Load the class of a type from a file or from the import path `module:Class`. Raises TypeUnusable.
 
-    Another `changed_ns` is another version of the file.
+    `changed_ns` is only part of the cache key, so that a changed file is reloaded.
     """
     del changed_ns
     return _checked(place, lambda: _class_in_file(place) if isinstance(place, Path) else _class_in_package(place))
 
 
 def _checked(place: Path | str, load: Callable[[], object]) -> type[ResourceType]:
-    """Return what `load` finds, if that is a resource type with a valid manifest. Raises TypeUnusable."""
+    """Call `load`, and check that it returns a resource type with a valid manifest. Raises TypeUnusable."""
     try:
         found = load()
     except TypeUnusable:
@@ -194,7 +194,8 @@ def _checked(place: Path | str, load: Callable[[], object]) -> type[ResourceType
     if not (isinstance(found, type) and issubclass(found, ResourceType) and hasattr(found, "manifest")):
         raise TypeUnusable(f"{place} is not a resource type with a manifest")
     try:
-        # The author can give values of any type. A text becomes the choice that it names, such as kind="integer".
+        # Authors can pass values of any type. The round trip validates them and converts strings such as kind="integer"
+        # to enum members.
         found.manifest = decode(encode(found.manifest), Manifest, "manifest")
     except (Damaged, TypeError) as problem:
         raise TypeUnusable(f"the manifest in {place} has a value of a wrong type: {problem}") from problem
@@ -205,7 +206,7 @@ def _checked(place: Path | str, load: Callable[[], object]) -> type[ResourceType
 
 
 def _class_in_file(path: Path) -> object:
-    """Run a file that only root can change, and return the resource type in it."""
+    """Execute a file that only root can modify, and return the resource type in it."""
     if reason := change_problem(str(path.absolute())):
         raise TypeUnusable(f"{path} must not run as root, because {reason}")
     if not path.is_file():
@@ -214,10 +215,10 @@ def _class_in_file(path: Path) -> object:
 
 
 def _class_in_code(path: Path, code: bytes) -> object:
-    """Run the code of a file, and return the resource type whose manifest has the name of the file."""
+    """Execute a file's code, and return the resource type whose manifest is named after the file."""
     module = types.ModuleType(f"quorate_type_{path.stem}")
     module.__file__ = str(path)
-    sys.modules[module.__name__] = module  # classes of data find their module there
+    sys.modules[module.__name__] = module  # dataclasses look up their module there
     exec(compile(code, path, "exec"), module.__dict__)  # noqa: S102 - it comes from root or an administrator
     others: list[str] = []
     for one in vars(module).values():
@@ -237,9 +238,9 @@ def _class_in_package(place: str) -> object:
 
 @functools.lru_cache(maxsize=512)
 def _ask(name: str, version: str) -> ManifestAnswer:
-    """Return the answer of a process that loads the type. Another `version` is another entry of the cache.
+    """Load a type in a subprocess, and cache the result. `version` is only part of the cache key.
 
-    Raise _NoAnswer if there is no answer. This result is not kept in the cache.
+    Raise `_NoAnswer`, which is not cached, if there is no response.
     """
     del version
     return _run_reader(name)
@@ -259,4 +260,4 @@ def _run_reader(*arguments: str, code: bytes = b"") -> ManifestAnswer:
 
 
 _silent_until_s: Final[dict[tuple[str, str], float]] = {}
-"""The types that were not loaded in time, each with the time of the next attempt."""
+"""The time of the next attempt for each type whose load timed out."""

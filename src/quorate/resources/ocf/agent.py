@@ -1,20 +1,19 @@
 """The resource types `ocf:PROVIDER:NAME`, which run a service with its OCF agent, as Pacemaker does.
 
-All calls of an agent are made in one sandbox. So `start` can leave a daemon behind, and `monitor` and `stop` find it.
-The parameters of the agent are the properties of the resource. Defaults are left to the agent.
+All actions of an agent run in one sandbox, so `start` can leave a daemon running and `monitor` and `stop` find it. The
+agent's parameters are the resource's properties. Defaults are left to the agent.
 
-Exit codes of an agent (OCF resource agent API, section "Return codes"):
+Exit codes (OCF resource agent API, section "Return codes"):
 
-    0, 8             done; for `monitor`: the service runs, or runs as primary
-    7                the service does not run
-    2, 3, 4, 5       this node cannot run the service
-    6                no node can run the service, because a parameter is wrong
-    190, 191         the service runs, or runs as primary, but something in it has failed
-    1, 9 and others  the call has failed
+    0, 8             success; for `monitor`: running, or running promoted
+    7                not running
+    2, 3, 4, 5       hard error: this node cannot run the service
+    6                fatal error: a parameter is invalid, so no node can run the service
+    190, 191         degraded, or degraded and promoted
+    1, 9 and others  the action failed
 
-Some agents manage several copies of a service, of which one is the primary. In Quorate, a resource is one copy. So the
-agent starts the service, and then promotes it to the primary. Agents call programs of Pacemaker for that. The programs
-in the folder `pacemaker` stand in for them.
+Some agents are written for promotable clones. Here a resource is a single instance, which is started and then promoted.
+Such agents call Pacemaker's command-line tools; the directory `pacemaker` contains shims for them.
 """
 
 from __future__ import annotations
@@ -52,16 +51,16 @@ PRIMARY: Final = frozenset({8, 191})
 DEPTH: Final = "monitor_depth"
 PROMOTE: Final = "promote"
 LIMITS: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
-"""The property with the time limit of each action."""
+"""The timeout property of each action."""
 LONGEST_LIMIT_MS: Final = 86_400_000
 OWN_PROPERTIES: Final = frozenset({DEPTH, PROMOTE, *LIMITS.values()})
-"""The properties that are no parameters of the agent."""
+"""The properties that are not passed to the agent as parameters."""
 PACEMAKER: Final = Path(__file__).with_name("pacemaker")
-"""The folder with the programs that stand in for those of Pacemaker."""
+"""The directory with the shims for Pacemaker's command-line tools."""
 COPIES: Final = ("clone_max", "clone_node_max", "master_max", "master_node_max", "promoted_max", "promoted_node_max")
-"""The settings with which Pacemaker tells an agent how many copies of the service run, and how many are primary."""
+"""Pacemaker's meta-attributes that tell an agent how many clone instances run, and how many are promoted."""
 WITHOUT_PROMOTION: Final = frozenset({"heartbeat:SAPInstance", "heartbeat:db2", "heartbeat:mysql", "heartbeat:pgsql"})
-"""The agents that run a single copy of their service without promotion, unless they replicate it."""
+"""The agents that run a single instance without promotion, unless replication is configured."""
 NOT_RUNNING: Final = 7
 NOT_INSTALLED: Final = 5
 NOT_HERE: Final = frozenset({2, 3, 4, 5})
@@ -69,22 +68,22 @@ NOWHERE: Final = 6
 VALIDATE: Final = "validate-all"
 VALIDATE_LIMIT_S: Final = 10.0
 WRONG_VALUES: Final = frozenset({2, 6})
-"""The exit codes with which an agent refuses properties. All others say that something else is missing on this node."""
+"""The exit codes for invalid parameters. All other errors mean that something is missing on this node."""
 WITHOUT_CHECK: Final = frozenset({None, 3})
-"""The exit codes of an agent that has not checked the properties in time, or cannot check them."""
+"""The exit codes of a `validate-all` that timed out or is not implemented."""
 REFUSES_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
-"""The agents that refuse their own defaults with the exit code 2, although the service then starts."""
+"""The agents that reject their own defaults with exit code 2, although the service starts with them."""
 
 REPLICATION: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
-"""The parameter with which each of these agents expects copies on other nodes."""
+"""The parameter that makes each of these agents expect replicas on other nodes."""
 
 MOST_REASONS: Final = 3
-"""The largest number of reasons in a sentence. The first one often says the most, and the last one what follows."""
+"""The maximum number of exit reasons in a message. The first often gives the cause, and the last the effect."""
 MOST_LOGGED_LINES: Final = 30
-"""How many lines of the output of a failed call are written to the log of the node."""
+"""How many output lines of a failed action are written to the node's log."""
 _REASON: Final = "ocf-exit-reason:"
 _LOG_PREFIX: Final = re.compile(r"[A-Z][a-z]{2} [ 0-9]\d \d\d:\d\d:\d\d [A-Z]+: ")
-"""The time and the severity at the beginning of a log line of an agent."""
+"""The timestamp and severity at the start of an agent's log line."""
 
 ONLY_PROCESSES: Final = frozenset(
     f"heartbeat:{name}"
@@ -94,23 +93,23 @@ ONLY_PROCESSES: Final = frozenset(
         *("slapd", "tomcat", "varnish", "vsftpd", "zabbixserver"),
     )
 )
-"""The agents that use nothing but processes and files, by a reading of their code (resource-agents 4.12).
+"""The agents that use only processes and files, according to a review of their code (resource-agents 4.12).
 
-The kernel ends these in time. Other agents can also use addresses, mounts or containers, which outlive all processes.
-Therefore their groups start elsewhere only after proof that the lost node is off.
+The kernel kills processes in time. Other agents may also use addresses, mounts or containers, which outlive all
+processes. So their groups fail over only after proof that the lost node is off.
 """
 
 ADDRESS_PARAMETERS: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip", "heartbeat:IPv6addr": "ipv6addr"}
-"""The parameter with the address that an agent adds. If its interface is down, IPaddr2 reports a stop that it skips."""
+"""The parameter that holds the address an agent adds. If the interface is down, IPaddr2 skips its stop but reports
+success."""
 ADDRESS_CHECK_MS: Final = 5_000
 NEED_NO_DISK: Final = frozenset(ADDRESS_PARAMETERS) | {
     f"heartbeat:{name}"
     for name in ("IPsrcaddr", "MailTo", "Route", "SendArp", "iface-bridge", "iface-macvlan", "iface-vlan", "symlink")
 }
-"""The agents whose `stop` needs no file on a disk of the cluster (resource-agents 4.12).
+"""The agents whose `stop` needs no file on a cluster-managed disk (resource-agents 4.12).
 
-Others can take a missing file for a stopped service: without its XML file, VirtualDomain leaves the machine running.
-"""
+Others can mistake a missing file for a stopped service: without its XML file, VirtualDomain leaves the VM running."""
 REMOVE_ADDRESS: Final = read_script(__file__, "remove-address")
 
 
@@ -123,29 +122,29 @@ class OcfAgent(SandboxedService):
     sees_machine = True
     _degraded = False
     _changes_node = False
-    """True if the agent may have changed more on the node than its processes, and has not undone it yet."""
+    """True if the agent may have changed the node beyond starting processes, and has not undone that yet."""
     _probed: CallEnd | None = None
-    """What `monitor` has answered to `probe`, until the next call of the agent."""
+    """The result of the probe (a one-shot `monitor`), cached until the next action."""
     _refusal: int | None = None
-    """The exit code with which the agent has refused its last `start`, because of this node or its properties."""
+    """The exit code of the last `start`, if the agent rejected this node or the properties."""
 
     @override
     async def probe(self) -> str:
-        """Return what the agent says if it finds the service."""
+        """Return a description if the agent's probe finds the service running."""
         end = await self._probe()
         return "its agent finds it there" if end.exit_code in RUNS else ""
 
     @override
     async def end_found(self) -> None:
-        """Call `stop`, unless the agent is sure that nothing runs."""
+        """Call `stop`, unless the probe reports "not running" or "not installed"."""
         if (await self._probe()).exit_code not in {NOT_RUNNING, NOT_INSTALLED}:
             require("stop", await self._call("stop"))
 
     async def undo(self, *, may_use_disk: bool) -> None:
         """Call `stop` for a service whose processes were killed. Raises ResourceProblem unless it has stopped.
 
-        `monitor` cannot replace this call: it may see only that the process is gone, while an address is still there.
-        `may_use_disk` is True if files of the service may have gone with a disk of the cluster.
+        `monitor` is no substitute: it may see only that the process is gone, while an address is still configured.
+        `may_use_disk` is True if the service's files may be on a cluster-managed disk that is no longer mounted.
         """
         await self._open_sandbox()
         require("stop", await self._call("stop"))
@@ -163,7 +162,7 @@ class OcfAgent(SandboxedService):
 
     @override
     async def online(self) -> None:
-        """Start the service, and promote it if it must be the primary copy."""
+        """Start the service, and promote it if the property `promote` is set."""
         if self._probed is None:
             await self.terminate()
         monitor = await self._start()
@@ -174,14 +173,14 @@ class OcfAgent(SandboxedService):
             raise ResourceFailed(f"{failure_text('monitor', monitor)}, although start had succeeded")
 
     async def _start(self) -> CallEnd:
-        """Call `start`, and return what `monitor` finds then.
+        """Call `start`, and return the result of a subsequent `monitor`.
 
-        After a crash, files may still say that the service runs. Then call `stop` first.
+        After a crash, stale files may say that the service is running. In that case, call `stop` first.
         """
         probe = await self._probe()
-        if probe.exit_code == NOT_INSTALLED:  # `stop` would fail in the same way, and keep the group here
+        if probe.exit_code == NOT_INSTALLED:  # `stop` would fail too, and block the group on this node
             raise CannotComeOnlineHere(failure_text("monitor", probe))
-        if probe.exit_code != NOT_RUNNING:  # `stop` can take seconds, so avoid it in a takeover
+        if probe.exit_code != NOT_RUNNING:  # `stop` can take seconds, so avoid it during a failover
             await self._call("stop")
         self._changes_node, self._refusal = self.manifest.changes_more, None
         start = await self._call("start")
@@ -195,7 +194,7 @@ class OcfAgent(SandboxedService):
 
     @override
     async def offline(self) -> None:
-        """Call `stop`, and kill the processes that it leaves behind."""
+        """Call `stop`, and kill any remaining processes."""
         if self._sandbox is None:
             return
         self._left_processes = False
@@ -209,14 +208,18 @@ class OcfAgent(SandboxedService):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes. An agent that has also changed the node, for example its addresses, must undo that."""
+        """Kill all processes.
+
+        If the agent has also changed the node, such as its addresses, call `stop` to undo that.
+        """
         self._probed = None
         await super().terminate()
         if self._changes_node:
             await self._open_sandbox()
             try:
                 stop = await self._call("stop")
-                # Agents check the node and their properties before every action. This one has not got any further.
+                # Agents validate the node and their parameters before every action. If `stop` is rejected like `start`,
+                # the agent has changed nothing.
                 if self._refusal is None or stop.exit_code != self._refusal:
                     require("stop", stop)
                 self._changes_node = False
@@ -225,23 +228,23 @@ class OcfAgent(SandboxedService):
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if the quick check of the agent finds the service."""
+        """Return True if `monitor` at depth 0 finds the service running."""
         return await self._monitor(0)
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the agent finds the service with the chosen check. Deeper checks often need parameters."""
+        """Return True if `monitor` at the configured depth finds the service. Deeper checks often need parameters."""
         depth = self.context.properties.get(DEPTH)
         return await self._monitor(depth if isinstance(depth, int) else 0)
 
     @property
     def _promotes(self) -> bool:
-        """True if the service must be the primary copy."""
+        """True if the service must be promoted."""
         return self.context.properties.get(PROMOTE) is True
 
     @property
     def _expected(self) -> frozenset[int]:
-        """The exit codes of `monitor` for a service that works."""
+        """The exit codes of `monitor` for a healthy service."""
         return PRIMARY if self._promotes else RUNS
 
     async def _monitor(self, depth: int) -> bool:
@@ -268,7 +271,7 @@ class OcfAgent(SandboxedService):
         limit_ms = self._limit_ms(action, self.context.properties)
         end = await wait_with_progress(self.context, doing, self._run(words, environment, limit_ms))
         if end.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
-            # The reason of a failure has only the last lines, but the cause is often in an earlier one.
+            # The failure message has only the last lines, but the cause is often in an earlier one.
             for line in [line for line in end.output.splitlines() if line.strip()][-MOST_LOGGED_LINES:]:
                 self.context.log(f"{action}: {line}", level="warning")
         if end.exit_code is None and end.signal is None:
@@ -279,7 +282,7 @@ class OcfAgent(SandboxedService):
         return end
 
     async def _keeps_address(self, environment: dict[str, str]) -> bool:
-        """Finish a stop that the agent has skipped. Return True if its address may still be on this node."""
+        """Remove the address if the agent's `stop` skipped that. Return True if it may still be on this node."""
         given = self.context.properties.get(ADDRESS_PARAMETERS.get(f"{self.provider}:{self.agent}", ""))
         if self._refusal is not None:
             return False  # the agent has added nothing, so the address may be the node's own
@@ -292,7 +295,7 @@ class OcfAgent(SandboxedService):
 
     @classmethod
     def _limit_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
-        """Return the time limit of an action. A promotion may take as long as a start, and a demotion as a stop."""
+        """Return the timeout of an action. `promote` gets at least that of `start`, and `demote` that of `stop`."""
         like = {"promote": "start", "demote": "stop"}.get(action, action)
         given = values.get(LIMITS.get(like, ""))
         if not isinstance(given, int):
@@ -300,7 +303,7 @@ class OcfAgent(SandboxedService):
         return given if like == action else max(given, cls.metadata.limit_ms(action))
 
     async def _run(self, words: tuple[str, ...], environment: dict[str, str], limit_ms: int) -> CallEnd:
-        """Run the agent, or a program that stands in for one of Pacemaker."""
+        """Run the agent or a Pacemaker shim in the sandbox."""
         assert self._sandbox is not None
         program = Program(
             arguments=words,
@@ -329,7 +332,7 @@ class OcfAgent(SandboxedService):
         parameters = {
             **{name: str(value) for name, value in values.items() if value not in (None, "")},
             "CRM_meta_timeout": str(cls._limit_ms(action, values)),
-            # Agents know by this value if the service should run already.
+            # Agents tell a probe from a recurring monitor by this value.
             "CRM_meta_interval": "10000" if action == "monitor" and not is_probe else "0",
             "crm_feature_set": "3.15.0",
             **(copies if values.get(PROMOTE) is True else {}),
@@ -350,9 +353,9 @@ class OcfAgent(SandboxedService):
 
     @classmethod
     def objection(cls, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
-        """Ask the agent if a resource can have these properties. Return why not, or None.
+        """Validate properties with the agent's `validate-all`. Return the violation, or None.
 
-        For example, the service may not be installed here. Then the agent cannot know if another node has it.
+        Some violations apply only to this node: if the service is not installed here, another node may have it.
         """
         parameter = REPLICATION.get(f"{cls.provider}:{cls.agent}", "")
         if values.get(parameter) not in (None, "", "none"):
@@ -377,7 +380,7 @@ class OcfAgent(SandboxedService):
 
 
 def require(action: str, end: CallEnd) -> None:
-    """Raise the error that corresponds to the exit code of `start` or `stop`. Do nothing if the call succeeded."""
+    """Raise the error that corresponds to an action's exit code. Do nothing if the action succeeded."""
     if end.exit_code in RUNS or (action == "stop" and end.exit_code == NOT_RUNNING):
         return
     if end.exit_code == NOWHERE:
@@ -388,7 +391,7 @@ def require(action: str, end: CallEnd) -> None:
 
 
 def failure_text(action: str, end: CallEnd) -> str:
-    """Return a sentence about a call that failed, with the reasons that the agent has given."""
+    """Describe a failed action, including the agent's exit reasons."""
     lines = [_LOG_PREFIX.sub("", line.strip()) for line in end.output.splitlines() if line.strip()]
     reasons = [line.removeprefix(_REASON) for line in lines if line.startswith(_REASON)]
     words = "; ".join(dict.fromkeys(reasons[-MOST_REASONS:] or lines[-1:]))
@@ -426,7 +429,7 @@ def _make_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAge
 
 
 def _limit_property(action: str, proposed_ms: int) -> PropertyDefinition:
-    """Return the property for the time limit of an action. Its default is what the agent proposes."""
+    """Return the timeout property of an action. Its default is the timeout that the agent advises."""
     return PropertyDefinition(
         name=LIMITS[action],
         kind=PropertyKind.INTEGER,
@@ -440,7 +443,7 @@ def _limit_property(action: str, proposed_ms: int) -> PropertyDefinition:
 
 
 def _depth_property(depths: tuple[int, ...]) -> tuple[PropertyDefinition, ...]:
-    """Return a property for the depth of health checks, if the agent has several depths."""
+    """Return the property for the `monitor` depth (OCF_CHECK_LEVEL), if the agent supports several."""
     if len(depths) < 2:
         return ()
     words = (
@@ -450,7 +453,7 @@ def _depth_property(depths: tuple[int, ...]) -> tuple[PropertyDefinition, ...]:
 
 
 def _promote_property(actions: frozenset[str], default: object) -> tuple[PropertyDefinition, ...]:
-    """Return a property that says if the service is promoted, if the agent can do that."""
+    """Return the property `promote`, if the agent is promotable."""
     if PROMOTE not in actions:
         return ()
     words = "true if the service must be promoted to the primary copy after its start"
@@ -462,7 +465,7 @@ def _promote_property(actions: frozenset[str], default: object) -> tuple[Propert
 
 
 def _property(parameter: Parameter) -> PropertyDefinition:
-    """Return the property for a parameter. Agents declare types carelessly, so every value is passed on as text."""
+    """Return the property for a parameter. Declared types are unreliable, so every value is passed as a string."""
     words = parameter.words or "no description"
     return PropertyDefinition(
         name=parameter.name,

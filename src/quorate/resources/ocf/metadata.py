@@ -1,8 +1,8 @@
-"""Read what an OCF agent says about itself: its parameters, and the time limits that it proposes.
+"""Read the metadata of an OCF agent: its parameters and advised timeouts.
 
-An agent prints its metadata as XML when it is called with `meta-data`. This takes some 15 ms, and sometimes seconds. So
-the answer is kept until the file of the agent changes. The metadata of different agents are written very differently:
-the rules here accept all agents of the packages resource-agents 4.12 and pacemaker 2.1.
+An agent's `meta-data` action prints XML. It takes about 15 ms, and sometimes seconds, so the result is cached until the
+agent's file changes. Agents vary widely in how they write metadata. This parser accepts all agents in resource-agents
+4.12 and pacemaker 2.1.
 
 See the OCF resource agent API 1.0 and 1.1 (ClusterLabs, OCF-spec).
 """
@@ -30,11 +30,11 @@ _UNIT_MS: Final = {"ms": 1, "s": 1_000, "sec": 1_000, "m": 60_000, "min": 60_000
 
 
 class AgentUnusable(ValueError):
-    """Raised if an agent is missing, unsafe, or does not describe itself. The text says why."""
+    """Raised if an agent is missing, unsafe, or has no valid metadata. The message says why."""
 
 
 class Parameter(LocalValue):
-    """One parameter of an agent. `default` is what the agent says about its default; the agent itself applies it."""
+    """One parameter of an agent. `default` is informational: the agent applies it itself."""
 
     name: str
     words: str
@@ -44,26 +44,26 @@ class Parameter(LocalValue):
 
 
 class AgentMetadata(LocalValue):
-    """What an agent says about itself."""
+    """The parsed output of an agent's `meta-data` action."""
 
     words: str
     parameters: tuple[Parameter, ...]
     limits_ms: tuple[tuple[str, int], ...]
-    """The proposed time limit of each action. For `monitor`, the longest one."""
+    """The advised timeout of each action. For `monitor`, the longest one."""
     depths: tuple[int, ...]
-    """The depths at which the agent can check its resource, from the quickest to the most thorough check."""
+    """The `monitor` depths that the agent supports, from the quickest to the most thorough."""
     actions: frozenset[str] = frozenset()
-    """The names of the actions that the agent has."""
+    """The names of the actions that the agent supports."""
 
     def limit_ms(self, action: str) -> int:
-        """Return the proposed time limit of an action, or a minute if the agent proposes none."""
+        """Return the advised timeout of an action, or one minute if the agent advises none."""
         return dict(self.limits_ms).get(action, DEFAULT_LIMIT_MS)
 
 
 def agent_path(provider: str, name: str) -> Path:
-    """Return the path of an agent. Raises AgentUnusable if it does not exist, or if others than root can change it.
+    """Return the path of an agent. Raises AgentUnusable if it is missing or a non-root user can modify it.
 
-    The path becomes a part of a command that root runs, so names have a strict form.
+    Root executes this path, so the names are validated strictly.
     """
     path = ROOT / "resource.d" / provider / name
     if not _NAME.fullmatch(provider) or not _NAME.fullmatch(name):
@@ -86,7 +86,7 @@ def agent_metadata(provider: str, name: str) -> AgentMetadata:
 
 @functools.lru_cache(maxsize=512)
 def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadata:
-    del size, changed_ns  # a changed file is another entry of the cache
+    del size, changed_ns  # only part of the cache key
     environment = {"PATH": f"{os.defpath}:/usr/sbin:/sbin", "LANG": "C.UTF-8", "OCF_ROOT": str(ROOT)}
     environment |= {"OCF_RESOURCE_PROVIDER": provider, "OCF_RESOURCE_TYPE": path.name, "HA_LOGFACILITY": "none"}
     program = ChildProgram((str(path), "meta-data"), limit_s=ANSWER_LIMIT_S, errors="dropped", environment=environment)
@@ -98,7 +98,7 @@ def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadat
 
 
 def read_metadata(text: bytes, place: str) -> AgentMetadata:
-    """Return the metadata in an answer of an agent. Raises AgentUnusable. `place` names the agent in the error."""
+    """Parse the output of `meta-data`. Raises AgentUnusable, in which `place` names the agent."""
     if len(text) > MOST_BYTES or b"<!ENTITY" in text:
         raise AgentUnusable(f"the metadata of {place} are too large, or define entities")
     try:

@@ -1,14 +1,15 @@
-"""The resource types `ocf-replicated:PROVIDER:NAME`: an OCF agent runs a replica of its service on each node.
+"""The resource types `ocf-replicated:PROVIDER:NAME`, which run an OCF agent as a promotable clone.
 
-Pacemaker calls that a promotable clone. A replica that stands by was started, and the primary was also promoted. The
-agent decides how the replicas follow the primary, so these types are as good as their agents:
+Each node runs one replica. A standby is started, and the primary is also promoted. The agent controls replication, so
+these types are only as safe as their agents:
 
-- An agent cannot say which changes a replica has. It only sets a *promotion score*, and a negative one forbids the
-  promotion. The type also records in the cluster database until when each replica has followed a primary. So a copy
-  that was left behind long ago does not become primary while a newer one answers.
-- An agent cannot seal a replica. Until there is a new primary, a replica can still get changes of the former one.
-- Nobody knows which changes a primary acknowledges. So a failover can lose changes, and the administrator must allow
-  that.
+- An agent cannot report a replica's position. It only sets a *promotion score*, and a negative score forbids promotion.
+  The type also records in the cluster database until when each replica followed a primary. So a long-stale replica is
+  not promoted while a newer one responds.
+- An agent cannot seal a replica. Until there is a new primary, a replica can still receive changes from the previous
+  one.
+- It is unknown which changes a primary has acknowledged. So a failover can lose changes, and the administrator must
+  allow that.
 """
 
 from __future__ import annotations
@@ -44,28 +45,28 @@ from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
 
 TRIED: Final = frozenset({"heartbeat:Stateful", "heartbeat:redis"})
-"""The agents whose replicas work without more of Pacemaker, and leave nothing behind but processes and files."""
+"""The agents that are known to work as clones with our Pacemaker shims, and that use only processes and files."""
 LIMIT_MS: Final = 15_000
-"""The time limit for the programs that stand in for those of Pacemaker. They wait 10 s for a service that restarts."""
+"""The timeout for the Pacemaker shims. They wait 10 s for a daemon that is restarting."""
 CHECK_S: Final = 10.0
-"""Seconds between two checks of a replica that follows the primary."""
+"""The monitor interval of a replica that follows the primary."""
 RETRY_S: Final = 1.0
-"""Seconds between two checks of a replica that does not follow a primary yet."""
+"""The monitor interval of a replica that does not follow a primary yet."""
 COPIES_S: Final = 3.0
-"""Seconds between two questions of the primary, which replicas follow it."""
+"""The interval at which the primary queries which replicas follow it."""
 FOLLOW_LIMIT_S: Final = 60.0
-"""How long a new replica waits in one attempt until it follows the primary."""
+"""How long one `rebuild` attempt waits for the replica to follow the primary."""
 INFINITY: Final = 1_000_000
 """The promotion score that agents write as INFINITY."""
 EMPTY_LIST: Final = " "
-"""What Pacemaker passes for an empty list. Agents compare it with this text."""
+"""What Pacemaker passes for an empty list. Agents compare against this string."""
 
 
 class Followed(Value, frozen=True, kw_only=True):
-    """Until when the replica of each node has followed a primary. The owner of the group stores it in the database."""
+    """Until when each node's replica followed a primary. The group's owner stores this in the cluster database."""
 
     until: dict[str, tuple[int, int]] = {}
-    """By the name of the node: the generation, and how often the replicas of this generation had changed."""
+    """By node name: the generation, and the number of membership changes within that generation."""
 
 
 class OcfReplica(OcfAgent, ReplicatedType):
@@ -87,23 +88,23 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def probe(self) -> str:
-        """Return "". The replica that runs here is the one that becomes primary."""
+        """Return "", because the replica that runs here is the one to be promoted."""
         return ""
 
     # ---------------------------------------------------------------- standby
 
     @override
     async def has_data(self) -> bool:
-        """Return False, because an agent cannot say that. The resource begins on the first owner of its group."""
+        """Return False, because an agent cannot tell. The first owner of the group becomes the first primary."""
         return False
 
     @override
     async def create(self) -> None:
-        """Use the data that the service has on this node. The agent creates them when it starts, if it can do that."""
+        """Do nothing: the agent uses the existing data on this node, or creates them at its start if it can."""
 
     @override
     async def stand_by(self, primary: Replica | None) -> None:
-        """Start the replica. As soon as the primary runs, the agent gets a notice, and lets the replica follow it."""
+        """Start the replica. Once the primary runs, call the agent's `notify` so that the replica follows it."""
         if self._watch is not None and not self._watch.done() and primary == self._primary:
             return
         await self._end_watch()
@@ -123,7 +124,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def seal(self) -> None:
-        """Let the replica wait for a new primary. An agent cannot stop changes of the former one."""
+        """Make the replica wait for a new primary. An agent cannot block changes from the previous one."""
         await self._end_watch()
         await self._start_standby()
         self._copies, self._primary = Copies(), None
@@ -132,14 +133,14 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def fits(self) -> bool:
-        """Return True. The agent itself must get what the replica lacks, or forbid its promotion."""
+        """Return True. The agent must catch the replica up itself, or forbid its promotion."""
         return True
 
     @override
     async def position(self) -> ReplicaPosition | None:
         """Return until when the replica has followed a primary, and its promotion score."""
         if self._watch is None and not self._is_primary:
-            await self._read_followed()  # before the first start, nobody has followed anybody
+            await self._read_followed()  # before the first start, no replica has followed a primary
             return None if self._followed.until else ReplicaPosition(self.context.resource_id, (0, 0))
         until = self._followed.until.get(self.context.node, (0, 0))
         if self._is_primary:
@@ -149,7 +150,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         return ReplicaPosition(self.context.resource_id, (*until, self._score))
 
     async def _start_standby(self) -> None:
-        """Let the service run as a replica that is not primary."""
+        """Run the service as an unpromoted replica."""
         if self._is_primary:
             await self.offline()
         if self._sandbox is None:
@@ -158,10 +159,10 @@ class OcfReplica(OcfAgent, ReplicatedType):
             except BaseException:
                 await super().terminate()
                 raise
-            self._left_processes = False  # the watch notices if a replica has ended
+            self._left_processes = False  # the monitor task notices if a replica exits
 
     async def _keep_watch(self) -> None:
-        """Check the replica again and again, and let it follow the primary as soon as there is one."""
+        """Monitor the replica in a loop, and make it follow the primary as soon as there is one."""
         reported = ""
         while True:
             try:
@@ -181,7 +182,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
             await asyncio.sleep(CHECK_S if is_settled else RETRY_S)
 
     async def _meet_primary(self, node: str) -> bool:
-        """Tell the agent about the new primary. Return False if it is not primary yet."""
+        """Notify the agent of the new primary. Return False if `node` is not promoted yet."""
         self._copies = await self._ask_for_copies()
         if self._copies.primary != node:
             return False
@@ -194,7 +195,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         return self._score is not None and self._score >= 0
 
     async def _check_standby(self) -> None:
-        """Call `monitor`, which also sets the promotion score. Start a replica again that has ended."""
+        """Call `monitor`, which also sets the promotion score. Restart a replica that has exited."""
         if self._sandbox is None:
             await self._start_standby()
         monitor = await self._call("monitor")
@@ -267,7 +268,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     def _promotes(self) -> bool:
         return self._is_primary
 
-    # ---------------------------------------------------------------- what the cluster knows
+    # ---------------------------------------------------------------- cluster state
 
     async def _read_followed(self) -> None:
         stored = await self.context.stored_values.read(self._key)
@@ -286,7 +287,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         return f"replicas/{self.context.resource_id}"
 
     async def _ask_for_copies(self) -> Copies:
-        """Return where the copies of the service run."""
+        """Query `crm_mon` for the nodes on which the clone instances run."""
         end = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), LIMIT_MS)
         try:
             return _read_copies(end.output, agent_instance(self.context.resource_id))
@@ -348,16 +349,16 @@ def _make_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
 
 
 class Copies(LocalValue, kw_only=True):
-    """The nodes on which a service runs."""
+    """The nodes on which the instances of a promotable clone run, by role."""
 
     primary: str = ""
-    """The name of the node with the primary. Empty if there is none."""
+    """The node of the promoted instance, or "" if there is none."""
     standbys: tuple[str, ...] = ()
-    """The names of the nodes whose replicas have all data and follow the primary."""
+    """The nodes whose replicas are in sync and follow the primary."""
 
 
 def _read_copies(status: str, resource: str) -> Copies:
-    """Return where the copies of a resource run, from the answer of `crm_mon`. Raises ET.ParseError."""
+    """Parse the output of `crm_mon` into the roles of a resource's instances. Raises ET.ParseError."""
     places: dict[str, list[str]] = {}
     for element in ET.fromstring(status).iter("resource"):  # noqa: S314 - the service of this node has written it
         if element.get("id") == resource:
@@ -367,11 +368,11 @@ def _read_copies(status: str, resource: str) -> Copies:
 
 
 def copy_variables(copies: Copies, resource: str, *, notify: bool) -> Mapping[str, str]:
-    """Return the variables of a call, without their beginning `OCF_RESKEY_`.
+    """Return the `CRM_meta_notify_*` variables of an action, without the prefix `OCF_RESKEY_`.
 
-    Pacemaker passes the places of all copies to each call of an agent. It also calls the action `notify` before and
-    after each action on any copy. Agents that only let their replicas follow the primary need one of these notices.
-    With `notify`, the variables tell the agent that a replica has just become the primary.
+    Pacemaker passes the locations of all clone instances to every action. It also calls `notify` before and after each
+    action on any instance. Agents that only point their replicas at the primary need just one of these notifications.
+    With `notify`, the variables describe that one: post-promote.
     """
     primaries = (copies.primary,) if copies.primary else ()
     nodes: dict[str, tuple[str, ...]] = {

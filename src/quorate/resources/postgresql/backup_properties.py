@@ -1,4 +1,4 @@
-"""The properties for backups, and the settings of PostgreSQL that follow from them."""
+"""The backup properties, and the PostgreSQL settings derived from them."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from typing import Final
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 
 ARCHIVE_SCRIPT: Final = "pgbackrest-archive"
-"""pgBackRest makes no backup unless `archive_command` contains its name."""
+"""The name of the archive script. pgBackRest refuses to back up unless `archive_command` contains `pgbackrest`."""
 PROGRAM_PATH: Final = "/usr/local/bin:/usr/bin:/bin"
-"""Where pgBackRest is, unless it is among the programs of PostgreSQL."""
+"""The search path for pgBackRest, if it is not in PostgreSQL's bindir."""
 
 BACKUP_PROPERTIES: Final = (
     PropertyDefinition(
@@ -63,18 +63,18 @@ BACKUP_PROPERTIES: Final = (
 
 
 def split_options(entries: Collection[str]) -> list[tuple[str, str]]:
-    """Return the name and the value of each option. Some names may occur more than once."""
+    """Split entries into (name, value) pairs. A name may occur more than once."""
     return [(name.strip(), value.strip()) for name, _, value in (entry.partition("=") for entry in entries)]
 
 
 def local_repository(options: Mapping[str, str]) -> str:
-    """Return the directory of the first repository, or an empty text if a server has it."""
+    """Return the directory of the first repository, or "" if the repository is remote."""
     is_local = options.get("repo1-type", "posix") in {"posix", "cifs"} and "repo1-host" not in options
     return options.get("repo1-path", "/var/lib/pgbackrest") if is_local else ""
 
 
 def archive_settings(backup_options: Collection[str], given: Collection[str], folder: str) -> dict[str, str]:
-    """Return defaults for the settings of the archive. `given` has the names of the administrator's settings."""
+    """Return the defaults for WAL archiving. `given` holds the names of the administrator's settings."""
     if backup_options:
         command = f"/bin/sh {folder}/{ARCHIVE_SCRIPT} %p %f"
         return {"archive_mode": "on", "archive_command": command, "archive_timeout": "60s"}

@@ -1,6 +1,6 @@
-"""Lets a running server use changed properties, and says which changes wait for its restart.
+"""Applies changed properties to a running server, and reports which changes are pending a restart.
 
-A change is tried first. So a value that is wrong on this node never reaches the server, also not in a failover.
+Each change is validated first, so a value that is invalid on this node never reaches the server, even in a failover.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from quorate.runtime.clock import running_time_s
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 AT_START: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
-"""The properties that only a start can change, although PostgreSQL does not list them as pending."""
+"""The properties that need a restart, although PostgreSQL does not flag them as `pending_restart`."""
 NEW_PROGRAMS: Final = "the newly installed PostgreSQL"
 RETRY_S: Final = 10.0
-"""Seconds until refused values are tried again. Somebody may have added a missing file."""
+"""The delay before rejected values are tried again. A missing file may have been added."""
 LOOK_S: Final = 5.0
-"""Seconds between two looks for changes that the cluster has not made: ALTER SYSTEM, and an upgrade of the package."""
+"""The polling interval for changes made outside the cluster: ALTER SYSTEM and package upgrades."""
 NOTE_TIMEOUT_S: Final = 2.0
 
 
@@ -36,7 +36,7 @@ _ForStart = tuple[list[str], list[str]]
 
 
 class _Note(Value, frozen=True, kw_only=True):
-    """What `Changes` must still know after a restart of the node."""
+    """The state of `Changes` that must survive a reboot."""
 
     started: _ForStart | None = None
     working: Settings | None = None
@@ -45,12 +45,12 @@ class _Note(Value, frozen=True, kw_only=True):
 
 
 def _for_start(settings: Settings) -> _ForStart:
-    """Return the properties that can pass a trial, and still make a start fail. One example is `huge_pages=on`."""
+    """Return the properties that can pass validation and still make a start fail, such as `huge_pages=on`."""
     return settings.settings, settings.preload
 
 
 def while_running(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
-    """Return the properties that a running server can get, and the names of the changes that it cannot get."""
+    """Return the properties that can be applied by a reload, and the names of the changes that need a restart."""
     old, new = ({k: v for k, v in one.given.items() if k.lower() in START_SETTINGS} for one in (running, wanted))
     entries = wanted.settings
     if old != new:
@@ -61,23 +61,23 @@ def while_running(running: Settings, wanted: Settings) -> tuple[Settings, tuple[
 
 
 class Changes:
-    """Brings changed properties to one server. `file` returns where this node notes the settings that have worked."""
+    """Applies changed properties to one server. `file` returns the file for the last known good settings."""
 
     def __init__(
         self, folders: Folders, server: Server, setting: LoadedSetting, file: Callable[[], Path | None]
     ) -> None:
         self.problem = ""
-        """Why the server does not use the present properties. Empty if nothing is wrong with them."""
+        """Why the server does not use the current properties, or "" if they are valid."""
         self.pending: tuple[str, ...] = ()
-        """The names of the changes that the server uses only after a restart."""
+        """The names of the changes that are pending a restart."""
         self.start_fault = ""
-        """Why the server has started with former settings. Empty if it has not, or if they were changed again."""
+        """Why the server fell back to its previous settings at start. Empty if it did not, or if they changed again."""
         self._starting: _ForStart | None = None
         self._started: _ForStart | None = None
-        """The settings of the last start, and of the last start that has worked."""
+        """The settings of the last start, and of the last successful start."""
         self._folders, self._server, self._setting = folders, server, setting
         self._working: Settings | None = None
-        """The properties that the server has accepted last."""
+        """The properties that the server last accepted."""
         self._tried: Settings | None = None
         self._due_s = 0.0
         self._program: object = None
@@ -85,9 +85,9 @@ class Changes:
         self._disk = DiskWork("the disk of the node", NOTE_TIMEOUT_S)
 
     async def before_start(self, wanted: Settings) -> Settings:
-        """Return the properties for a start: the wanted ones, unless they were refused, and others have worked.
+        """Return the properties to start with: the desired ones, or the last known good ones if those were rejected.
 
-        If the last start has failed with new settings, this start uses those of the last start that has worked.
+        If the last start failed with new settings, fall back to those of the last successful start.
         """
         if self._working is None:
             await self._read_note()
@@ -108,12 +108,12 @@ class Changes:
         return self._working
 
     async def look_at_programs(self, settings: Settings) -> None:
-        """Note with which programs the server will start."""
+        """Record which binaries the server will start with."""
         await self._folders.look(settings)
         self._program = await self._folders.program_identity()
 
     async def step(self, wanted: Settings) -> None:
-        """Load what has changed. The server runs. Raise QueryFailed and ResourceFailed."""
+        """Apply any changes to the running server. Raise QueryFailed or ResourceFailed."""
         if self._server.start_result == "answered":
             self._started = self._starting
         await self._write_note()
@@ -139,7 +139,7 @@ class Changes:
                 self.problem = note.problem
 
     async def _write_note(self) -> None:
-        """Write the note if it has changed. A failure must not stop the server."""
+        """Persist the state if it has changed. A failure must not stop the server."""
         note, file = _Note(started=self._started), self._file()
         if self.problem:
             note = replace(note, working=self._working, refused=self._tried, problem=self.problem)

@@ -1,6 +1,6 @@
-"""The configuration files of PostgreSQL. They lie outside of the data folder, because copies replace everything there.
+"""Generates PostgreSQL's configuration files. They are outside the data directory, which a rebuild replaces.
 
-All nodes have the same files, except the one that says whom the replica follows and who must have each change.
+All nodes have the same files, except for the one that names the primary and the synchronous standbys.
 """
 
 from __future__ import annotations
@@ -18,74 +18,73 @@ from quorate.resources.postgresql.tls import CERTIFICATE, METHODS, RECEIVER_CERT
 from quorate.sdk.replicated_type import Replica
 
 ROLE: Final = "quorate_replication"
-"""The user of the database with whose rights the replicas log in to the primary."""
+"""The database role with which replicas connect to the primary."""
 COPY_SESSION: Final = "quorate-copy"
-"""The name of a program that copies the data. No node can have this name."""
+"""The `application_name` of connections that copy data. It is not a valid node name."""
 NAME_PREFIX: Final = "quorate:"
-"""The beginning of the name under which a replica receives changes. No node can have such a name.
+"""The prefix of a standby's `application_name`. No node name can start with it.
 
-PostgreSQL counts a standby for commits by its name alone, and people like to name a backup tool after a node.
-"""
+PostgreSQL identifies a synchronous standby by this name alone, and backup tools are often named after a node."""
 _NAME_BYTES: Final = 63
-"""PostgreSQL cuts the name of a session after this length."""
+"""PostgreSQL truncates `application_name` to this length."""
 SLOT_PREFIX: Final = "quorate_"
-"""The beginning of the name of a replica's slot on the primary."""
+"""The name prefix of a standby's replication slot on the primary."""
 
 SOCKET_FOLDER: Final = "socket"
-"""The only folder beside these files in which the user of the server can create files."""
+"""The only subdirectory in which the server's user can create files."""
 MAIN: Final = "postgresql.conf"
 REPLICATION: Final = "replication.conf"
 ACCESS: Final = "access.conf"
 USER_NAMES: Final = "user_names.conf"
 OWN_NAMES: Final = "quorate"
-"""The list in USER_NAMES with the users of the node that may log in as administrator of the database."""
+"""The map in `USER_NAMES` of the OS users that may log in as the database superuser."""
 PASSWORD: Final = "password"  # noqa: S105 - the name of a file
 
 CHANGING: Final = ("quorate.setting", "synchronous_standby_names", "primary_conninfo")
-"""The settings in the file REPLICATION."""
+"""The parameters in the file `REPLICATION`."""
 NOBODY: Final = '"no standby"'
-"""A setting under which no change is acknowledged, because no node can have this name."""
+"""A value of `synchronous_standby_names` that blocks all commits, because no node can have this name."""
 
 _DEFAULTS: Final = {
-    "log_line_prefix": "",  # the cluster log has the time of each line
+    "log_line_prefix": "",  # the cluster log timestamps each line
     "password_encryption": "scram-sha-256",
-    "recovery_init_sync_method": "syncfs",  # much faster after a crash than one call for each file
+    "recovery_init_sync_method": "syncfs",  # after a crash, much faster than one fsync per file
     "wal_keep_size": "1GB",
     "wal_receiver_status_interval": "1s",
     "wal_receiver_timeout": "5s",
     "wal_retrieve_retry_interval": "100ms",
     "wal_sender_timeout": "5s",
 }
-"""Settings that the administrator can replace."""
+"""Settings that the administrator can override."""
 _KEEPALIVE: Final = {"keepalives_idle": "30", "keepalives_interval": "10", "keepalives_count": "9"}
-"""Ends a copy whose source is silent for two minutes. By default, TCP waits two hours."""
+"""Aborts a copy whose source is unreachable for two minutes. By default, TCP waits two hours."""
 
 
 class ReplicationSetting(LocalValue, kw_only=True):
-    """What changes while PostgreSQL runs. Each setting has a new `number`, so that a session can recognise it."""
+    """The replication configuration that changes at run time. A session recognizes each version by `number`."""
 
     number: int = 0
     acknowledged_by: str = NOBODY
     """The value of `synchronous_standby_names`."""
     primary: Replica | None = None
     login: Login | None = None
-    """How the replica logs in to `primary`."""
+    """The credentials with which the replica connects to `primary`."""
     uses_prefix: bool = True
-    """False if `primary` runs with a release before 3, which counts a replica only under the name of its node."""
+    """False if `primary` runs a release before 3, which recognizes a standby only by its bare node name."""
     admits_clients: bool = False
     copies_slots: bool = False
-    """True if the replica has a slot on `primary`, and copies its logical slots."""
+    """True if the replica has a slot on `primary`, and synchronizes its logical slots."""
     slots_of_members: tuple[str, ...] = ()
-    """The slots that must have a change before a subscriber gets it."""
+    """The value of `synchronized_standby_slots`: the slots that must have a change before a subscriber gets it."""
 
 
 def standby_name(node: str) -> str:
-    """Return the name under which the replica of a node receives changes."""
+    """Return the `application_name` with which a node's standby streams WAL."""
     return name if len(name := NAME_PREFIX + node) <= _NAME_BYTES else node
 
 
 def acknowledged_by(standbys: tuple[str, ...], copies: int) -> str:
-    """Return the value of `synchronous_standby_names` with which `copies` of these standbys must have each change."""
+    """Return the value of `synchronous_standby_names` that makes each commit wait for `copies` of these standbys."""
     if copies == 0:
         return ""
     names = ", ".join('"{}"'.format(name.replace('"', '""')) for name in standbys)
@@ -93,22 +92,22 @@ def acknowledged_by(standbys: tuple[str, ...], copies: int) -> str:
 
 
 def slot_name(node: str) -> str:
-    """Return the name of the slot that the replica of a node has on the primary. It may have only a-z, 0-9 and _."""
+    """Return the name of a node's replication slot on the primary. It may contain only a-z, 0-9 and _."""
     plain = re.sub(r"[^a-z0-9]", "_", node)[:40]
     return SLOT_PREFIX + plain + (f"_{hashlib.sha256(node.encode()).hexdigest()[:8]}" if plain != node else "")
 
 
 def fixed_values(settings: Settings, *, copies_slots: bool) -> dict[str, str]:
-    """Return the settings for the command line of the server. ALTER SYSTEM cannot replace them there."""
+    """Return the settings for the server's command line, where ALTER SYSTEM cannot override them."""
     level = {"wal_level": "logical" if settings.logical_replication else "replica"}
     return FIXED | level | ({"hot_standby_feedback": "on"} if copies_slots else {})
 
 
 def main_file(settings: Settings, folder: str, log_disk_bytes: int, version: str) -> str:
-    """Return the text of the main configuration file. `folder` is the folder of all these files."""
+    """Return the contents of `postgresql.conf`. `folder` is the configuration directory."""
     values = {
         **_DEFAULTS,
-        "max_slot_wal_keep_size": f"{min(log_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a forgotten slot must not fill it
+        "max_slot_wal_keep_size": f"{min(log_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a stale slot must not fill the disk
         **({"allow_alter_system": "off"} if version >= "17" else {}),  # it could empty synchronous_standby_names
         **archive_settings(settings.backup_options, settings.given, folder),
         **settings.given,
@@ -130,7 +129,7 @@ def setting_lines(values: Mapping[str, str]) -> str:
 
 
 def replication_file(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> str:
-    """Return the text of the file with the settings that change while PostgreSQL runs."""
+    """Return the contents of the file with the settings that change at run time."""
     values = dict(zip(CHANGING, replication_values(setting, settings, folder, node), strict=True))
     if setting.copies_slots and setting.primary is not None:
         values |= {"primary_slot_name": slot_name(node), "sync_replication_slots": "on"}
@@ -140,7 +139,7 @@ def replication_file(setting: ReplicationSetting, settings: Settings, folder: st
 
 
 def replication_values(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> tuple[str, ...]:
-    """Return the value of each setting in CHANGING."""
+    """Return the value of each parameter in `CHANGING`."""
     primary, login = setting.primary, setting.login
     name = standby_name(node) if setting.uses_prefix else node
     source = _receiver_connection(primary, login, settings, folder, name) if primary and login else ""
@@ -148,7 +147,7 @@ def replication_values(setting: ReplicationSetting, settings: Settings, folder: 
 
 
 def access_file(settings: Settings, proof: Proof, *, admits_clients: bool) -> str:
-    """Return the text of `pg_hba.conf`. Without clients, only the resource itself and the replicas can log in."""
+    """Return the contents of `pg_hba.conf`. Without `admits_clients`, only the resource and replicas can log in."""
     kind, method = METHODS[proof]
     lines = [
         f"local all {settings.user} peer map={OWN_NAMES}",
@@ -161,27 +160,28 @@ def access_file(settings: Settings, proof: Proof, *, admits_clients: bool) -> st
 
 
 def user_names_file(settings: Settings) -> str:
-    """Return the text of `pg_ident.conf`. The resource host runs as root, and logs in as administrator."""
+    """Return the contents of `pg_ident.conf`. The resource host runs as root, and logs in as the superuser."""
     own = (f"{OWN_NAMES} {user} {settings.user}" for user in sorted({"root", settings.user}))
     return "".join(f"{line}\n" for line in (*own, *settings.ident))
 
 
 def password_file(password: str) -> str:
-    """Return the text of the file from which programs of PostgreSQL read the password of the replicas."""
+    """Return the contents of the `passfile` with the replication password."""
     return f"*:*:*:{ROLE}:{password}\n"
 
 
 def connection(primary: Replica, login: Login, settings: Settings, folder: str, *, password: str = "") -> str:
-    """Return how a program reaches another replica, to ask it or to copy its data.
+    """Return the conninfo string with which a program queries another replica or copies its data.
 
-    Every user can see the arguments of a program. So give such a program no `password` here, but in PGPASSWORD.
+    Every user can see a program's arguments. So pass a program's password in PGPASSWORD, not in `password`.
     """
     own = {"application_name": COPY_SESSION, **_KEEPALIVE, **({"password": password} if password else {})}
     return _connection(_place(primary, settings, folder) | client_values(login, folder, CERTIFICATE) | own, SESSION)
 
 
 def _receiver_connection(primary: Replica, login: Login, settings: Settings, folder: str, name: str) -> str:
-    # The issuer only changes this text. The receiver then connects again, before its former certificate is refused.
+    # The issuer is included only to change this string. That makes the WAL receiver reconnect before its previous
+    # certificate is rejected.
     own = {"application_name": name, "fallback_application_name": login.issuer}
     values = _place(primary, settings, folder) | client_values(login, folder, RECEIVER_CERTIFICATE) | own
     return _connection(values, RECEIVER_SESSION)
@@ -199,14 +199,14 @@ def _place(primary: Replica, settings: Settings, folder: str) -> dict[str, str]:
 
 
 def local_connection(settings: Settings, folder: str) -> str:
-    """Return how the resource reaches its own server, as administrator."""
+    """Return the conninfo string with which the resource connects to its own server as the superuser."""
     values = {
         "host": f"{folder}/{SOCKET_FOLDER}",
         "port": str(settings.port),
         "user": settings.user,
         "dbname": "postgres",
-        "requirepeer": settings.user,  # this user can replace the socket by a link to a server that trusts root
-        "password": "none",  # otherwise libpq gives a password of root's .pgpass to a server that asks for one
+        "requirepeer": settings.user,  # this user could symlink the socket to a server that trusts root
+        "password": "none",  # otherwise libpq sends a password from root's .pgpass to any server that requests one
     }
     return _connection(values, LOCAL_SESSION)
 

@@ -1,4 +1,4 @@
-"""Gets the data of the primary: only the differences if possible, or a full copy."""
+"""Rebuilds a replica from the primary: with pg_rewind if possible, otherwise with a base backup."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 COPY_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
 ASK_LIMIT_S: Final = 1.0
-"""The longest wait for a primary. The cluster may want to seal this replica in the meantime."""
+"""The timeout for a query to the primary. It is short because the cluster may want to seal this replica."""
 FIRST_PAUSE_S: Final = 1.0
 LONGEST_PAUSE_S: Final = 300.0
-"""The pause after a failed copy doubles up to this time. Each copy costs the primary a checkpoint."""
+"""The backoff after a failed rebuild doubles up to this value. Each attempt costs the primary a checkpoint."""
 PROGRESS_S: Final = 2.0
-"""Seconds between two questions how far a copy is."""
+"""The polling interval for the progress of a base backup."""
 EMPTY: Final = read_script(__file__, "empty")
 MAKE_TABLESPACES: Final = read_script(__file__, "make-tablespaces")
 REMOVE_FILES: Final = read_script(__file__, "remove-files")
@@ -41,15 +41,15 @@ RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN)
 
 
 class Copies:
-    """Gets data from the primary for one replica."""
+    """Queries the primary on behalf of one replica, and rebuilds the replica from it."""
 
     def __init__(self, context: Context, folders: Folders, server: Server, logins: Logins) -> None:
         self.refusal = ""
-        """Why the primary has refused the last question. Empty if it has answered, or if it does not run."""
+        """Why the primary rejected the last query. Empty if it responded, or if it is not running."""
         self.silence = ""
-        """Why the primary has not answered the last question, for whatever reason. Empty if it has answered."""
+        """Why the last query to the primary got no result, for any reason. Empty if it got one."""
         self.progress = ""
-        """What a running copy does, and how far it is."""
+        """The current step and progress of a running rebuild."""
         self._failed: tuple[Replica, ResourceProblem] | None = None
         self._pause_s = self._next_s = 0.0
         self._context = context
@@ -57,10 +57,10 @@ class Copies:
         self._server = server
         self._logins = logins
         self.knows_prefix = True
-        """False if the primary that has answered last counts a replica only under the name of its node."""
+        """False if the primary that last responded recognizes a standby only by its bare node name."""
 
     async def ask(self, primary: Replica) -> PrimaryState | None:
-        """Ask a primary what it has. Return None if it does not answer, or if it does not become primary soon."""
+        """Query a primary's WAL state. Return None if it does not respond, or is not promoted soon."""
         slot = [create_slot(slot_name(self._context.node))] * self._server.copies_slots
         try:
             rows = await self._ask(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, limit_s=ASK_LIMIT_S)
@@ -78,7 +78,7 @@ class Copies:
         return state
 
     async def answers_at(self, primary: Replica, wanted: Settings) -> bool:
-        """Return True if the primary answers at the port in `wanted`."""
+        """Return True if the primary responds on the port in `wanted`."""
         try:
             return bool(await self._ask(primary, IS_PRIMARY, limit_s=ASK_LIMIT_S, settings=wanted))
         except QueryFailed:
@@ -89,7 +89,7 @@ class Copies:
         return [name for (name,) in await self._ask(primary, FAILOVER_SLOTS, limit_s=ASK_LIMIT_S)]
 
     async def make_tablespaces(self, primary: Replica) -> None:
-        """Create the folders of the primary's new tablespaces. Without them, a standby ends. Raise ResourceFailed."""
+        """Create directories for the primary's new tablespaces, or the standby would exit. Raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
             folders = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
             end = await self._server.run(*shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *folders))
@@ -111,12 +111,12 @@ class Copies:
         return rows
 
     async def _log_in(self, primary: Replica, settings: Settings) -> Session:
-        """Try each possible login. If all are refused, raise the error of the likeliest one."""
+        """Try each candidate login. If all are rejected, raise the error of the most likely one."""
         refusals = list[QueryRefused]()
         for login in self._logins.possible:
             source = connection(primary, login, settings, str(self._folders.run), password=login.password)
             try:
-                session = await Session.open(f"{source} replication=database")  # clients cannot use up such sessions
+                session = await Session.open(f"{source} replication=database")  # clients cannot exhaust such sessions
             except QueryRefused as refusal:
                 refusals.append(refusal)
             else:
@@ -125,11 +125,11 @@ class Copies:
         raise refusals[0]
 
     async def check(self, primary: Replica) -> list[str]:
-        """Raise ResourceProblem if no copy is possible. That costs the primary nothing. Return its tablespaces."""
+        """Raise ResourceProblem if a rebuild is impossible, at no cost to the primary. Return its tablespaces."""
         found = await self._folders.look(self._server.settings)
         if found.usable or found.has_diverged:
             await self._require_same_database(primary)
-        if await self.ask(primary) is None:  # the answer says under which name the copy must follow
+        if await self.ask(primary) is None:  # the response says which application_name the standby must use
             raise ResourceFailed(self.refusal or self.silence)
         try:
             tablespaces = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
@@ -140,7 +140,7 @@ class Copies:
 
     @contextlib.contextmanager
     def attempt(self, primary: Replica) -> Iterator[None]:
-        """Make one copy in this context. If the last one has failed a short time ago, raise its error again."""
+        """Wrap one rebuild attempt. During the backoff after a failed attempt, re-raise its error."""
         if self._failed is None or self._failed[0] != primary:
             self._pause_s = FIRST_PAUSE_S
         elif running_time_s() < self._next_s:
@@ -159,14 +159,15 @@ class Copies:
     async def replace(
         self, primary: Replica, tablespaces: list[str], from_backup: Callable[[], Awaitable[bool]]
     ) -> None:
-        """Replace the data by those of the primary, after `check`. The server is stopped. Raise ResourceFailed.
+        """Replace the data with the primary's. Call this after `check`, with the server stopped. Raise ResourceFailed.
 
-        Afterwards, the data still count as incomplete. `from_backup` returns True if it has filled the empty folders.
+        The data are still marked incomplete afterwards. `from_backup` returns True if it has filled the empty
+        directories.
         """
         found = await self._folders.look(self._server.settings)
         if found.usable:
             try:
-                # pg_rewind finds a new generation only after the first checkpoint of the primary.
+                # pg_rewind sees a new timeline only after the primary's first checkpoint.
                 await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
             except QueryFailed as problem:
                 raise ResourceFailed(f"the primary does not answer: {problem}") from problem
@@ -189,22 +190,23 @@ class Copies:
             raise another_database(self._server.settings.data_folder)
 
     async def _rewind(self, source: str) -> str:
-        """Copy the differences. Return why that is not possible, or an empty text."""
+        """Run pg_rewind. Return why it could not be used, or "" on success."""
         settings, file = self._server.settings, str(self._folders.run / MAIN)
         await self._unlock("standby.signal")  # after a crash, pg_rewind starts a server
         if not (await self._server.control_data()).has_checkpoint:
-            await self._recover()  # pg_rewind would look for the differences in an earlier generation
+            await self._recover()  # otherwise pg_rewind would compare an earlier timeline
         words = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
         end = await self._run("copying the differences", "pg_rewind", *words)
         if end.exit_code != 0:
             return f"the differences cannot be copied ({end.text})"
-        # pg_rewind compares only generations. If it finds nothing to do, the entries stay that a recovery has just
-        # written here, although the primary has others in their place. It writes this file only if it has copied.
+        # pg_rewind compares only timelines. If it finds nothing to do, the WAL records that recovery has just written
+        # here remain, although the primary has different ones at those LSNs. It writes `backup_label` only if it has
+        # actually rewound.
         copied = await self._server.run("/usr/bin/test", "-e", f"{settings.data_folder}/backup_label")
         return "" if copied.exit_code == 0 else "pg_rewind found no differences, which does not prove equal data"
 
     async def end_standby(self) -> None:
-        """Let the data of a former standby be those of a primary. The server is stopped. Raise ResourceFailed."""
+        """Turn a stopped standby's data into a primary's. Raise ResourceFailed."""
         await self._unlock(STANDBY_MARK, "standby.signal")
         end = await self._recover()
         self.progress = ""
@@ -212,14 +214,17 @@ class Copies:
             raise ResourceFailed(f"the database of a former replica cannot be used: {end.text}")
 
     async def _unlock(self, *files: str) -> None:
-        """Remove an old lock and these files from the data folder. Raise ResourceProblem if a server runs there."""
+        """Remove a stale lock file and these files from the data directory.
+
+        Raise ResourceProblem if a server uses it.
+        """
         await self._server.remove_old_lock()
         end = await self._server.run(*shell_command(REMOVE_FILES, self._server.settings.data_folder, *files))
         if end.exit_code != 0:
             raise ResourceFailed(end.text)
 
     async def _empty(self, detail: str, folders: tuple[str, ...]) -> None:
-        await self._server.require_unused(self._server.settings)  # such a server can be why pg_rewind has failed
+        await self._server.require_unused(self._server.settings)  # a running server may be why pg_rewind failed
         await self._run(detail, *shell_command(EMPTY, *folders))
 
     async def _recover(self) -> CallEnd:
@@ -248,7 +253,7 @@ class Copies:
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:
         self.progress = detail
-        # The programs cannot use the file with the password, because a sealed replica has none.
+        # The programs cannot use the passfile, because that of a sealed replica is empty.
         environment = {"PGPASSWORD": self._logins.accepted.password if self._logins.accepted else ""}
         step = self._server.run(program, *arguments, environment=environment, limit_ms=COPY_LIMIT_MS)
         return await wait_with_progress(self._context, detail, step)

@@ -1,4 +1,4 @@
-"""Says why a primary has ended, and if only a query was killed (decision 0285)."""
+"""Determines why a primary has crashed, and whether only a client backend was killed (decision 0285)."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from quorate.sdk.resource_type import Failure, ResourceProblem
 
 _KILLED: Final = re.compile(rb"([a-zA-Z][a-zA-Z ]{0,40}) \(PID [0-9]+\) was terminated by signal ([0-9]+)")
 _SESSIONS: Final = (b"server process", b"client backend")
-"""What PostgreSQL calls the process of a client, before and since version 18."""
+"""PostgreSQL's names for a client backend, before and since version 18."""
 _PARALLEL: Final = b'background worker "parallel worker"'
 _CAUSES: Final = {
     b"9": "; if the kernel has killed it for lack of memory, dmesg says so",
     b"11": ", a segmentation fault",
 }
-"""The signals that a query can cause. Signal 6 follows a PANIC, which is mostly a fault of the disk."""
+"""The signals that a query can cause. Signal 6 follows a PANIC, which usually means a disk fault."""
 LOG_END_BYTES: Final = 256 * 1024
 _LOG_FILE: Final = re.compile(rb"[a-z]+ ([^\n\0]+)")
 
 
 async def find_crash(folder: Path, data: Path) -> tuple[Failure, str] | None:
-    """Return the failure if a signal has killed a process of the server since its start."""
+    """Return the failure if a signal has killed one of the server's processes since it started."""
     log = SmallFile("the log")
     with contextlib.suppress(ResourceProblem):
         found = await log.read(str(folder / CRASH_MESSAGE), 1000, crash_in)
@@ -37,7 +37,7 @@ async def find_crash(folder: Path, data: Path) -> tuple[Failure, str] | None:
 
 
 def _collected_crash(data: Path, names: bytes) -> tuple[Failure, str] | None:
-    """Search the file of `logging_collector`, which gets all messages instead of the cluster. Raises OSError."""
+    """Search the file of `logging_collector`, which gets all messages instead of the cluster log. Raises OSError."""
     if (named := _LOG_FILE.match(names)) is None:
         return None
     end = read_end(str(data / os.fsdecode(named[1])), LOG_END_BYTES)
@@ -46,7 +46,7 @@ def _collected_crash(data: Path, names: bytes) -> tuple[Failure, str] | None:
 
 
 def crash_in(line: bytes) -> tuple[Failure, str] | None:
-    """Return the failure that a line of the server's log reports."""
+    """Return the failure that a line of the server log reports, or None."""
     if (found := _KILLED.search(line.replace(_PARALLEL, _SESSIONS[0]))) is None:
         return None
     kind: Failure = "transient" if found[1] in _SESSIONS and found[2] in _CAUSES else "general"

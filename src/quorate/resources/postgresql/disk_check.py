@@ -1,6 +1,6 @@
-"""Notices a disk of the primary that hangs or refuses to write. A server can still answer questions then.
+"""Detects a disk of the primary that hangs or rejects writes. The server may still answer queries in that state.
 
-The check writes a file, and not a row: it must not wait for a replica, and it must also reach tablespaces.
+The check writes a file rather than a row: it must not wait for a standby, and it must also cover tablespaces.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 INTERVAL_S: Final = 5.0
 NO_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
-"""A program that waits for a disk cannot be killed anyway."""
+"""Effectively no timeout: a process that is blocked on a disk cannot be killed anyway."""
 WRITE: Final = read_script(__file__, "check-disks")
 _FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
-"""A full disk is not among them, because `FullDisk` judges it."""
+"""A full disk is not listed, because `FullDisk` handles it."""
 
 
 class DiskCheck:
-    """Writes to each disk of one primary now and then, beside its other work."""
+    """Periodically writes to each disk of one primary, in the background."""
 
     def __init__(self, context: Context, server: Server) -> None:
         self._context, self._server = context, server
@@ -35,7 +35,7 @@ class DiskCheck:
         self._is_reported = False
 
     def step(self) -> None:
-        """Begin the next write if it is due."""
+        """Start the next write if it is due."""
         if self._write is None or (self._write.done() and running_time_s() >= self._began_s + INTERVAL_S):
             self._began_s, self._write = running_time_s(), start_task(self._run(), "write to the disks of PostgreSQL")
 
@@ -47,13 +47,13 @@ class DiskCheck:
                 self._error = next((fault for fault in _FAULTS if fault in end.output), "")
 
     def stop(self) -> None:
-        """End the checks, and forget their result."""
+        """Cancel the checks, and discard their result."""
         if self._write is not None:
             self._write.cancel()
         self._write, self._error = None, ""
 
     def fault(self) -> str:
-        """Return what is wrong with a disk, or an empty text."""
+        """Return a description of the disk fault, or ""."""
         settings = self._server.settings
         limit_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_folder}"
         if self._write is not None and not self._write.done() and running_time_s() >= self._began_s + limit_s:
@@ -64,7 +64,10 @@ class DiskCheck:
         return self._error and f"{disk} refuses to write: {self._error}"
 
     def react(self, *, has_successor: bool) -> None:
-        """Raise ResourceFailed if another replica should take over. Otherwise report the fault: clients can read."""
+        """Raise ResourceFailed if another replica should take over.
+
+        Otherwise only report the fault: clients can read.
+        """
         if (fault := self.fault()) and has_successor:
             raise ResourceFailed(fault)
         if fault:

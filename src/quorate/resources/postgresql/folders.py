@@ -1,8 +1,8 @@
-"""The folders of the resource: the data, the configuration, and the note that a copy is not complete.
+"""Manages the resource's data and configuration directories, and the marker file for an incomplete copy.
 
-The note lies beside the data folder. Programs that copy data remove all files in the data folder that they do not know.
-It contains the id of its resource: after this resource is deleted, somebody may restore a backup into the folder.
-It also lists the folders for the log and for tablespaces, because the links to them are missing in a part of a copy.
+The marker is next to the data directory, because the tools that copy data delete unknown files inside it. It contains
+the resource's id: after the resource is deleted, a backup may be restored into the directory. It also lists the WAL and
+tablespace directories, because a partial copy may lack the symlinks to them.
 """
 
 from __future__ import annotations
@@ -28,23 +28,23 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 T = TypeVar("T")
 
 RUN_FOLDER: Final = Path("/run/quorate/postgresql")
-"""Has a folder for each resource, with its configuration and the folder of its socket. Root owns it."""
+"""The root-owned parent of one directory per resource, which holds its configuration and socket directory."""
 INCOMPLETE: Final = ".incomplete"
-"""The end of the name of the note. The rest is the name of the data folder."""
+"""The suffix that is appended to the data directory's name to form the marker's name."""
 DISK_LIMIT_S: Final = 30.0
 FULL_BYTES: Final = 1 << 20
-"""A disk with less room than this is full."""
+"""A disk with less free space than this counts as full."""
 
 
 class DataFolder(LocalValue, kw_only=True):
-    """What the data folder contains."""
+    """The state of the data directory."""
 
     version: str = ""
-    """The version of PostgreSQL that made the data. Empty if there are no data."""
+    """The PostgreSQL major version of the data. Empty if there are no data."""
     is_complete: bool = True
-    """False if the data were being created or copied, and that did not end."""
+    """False if an initdb or a copy of the data has not finished."""
     has_diverged: bool = False
-    """True if the data have changes that no primary of the cluster has made, for example after `pg_promote`."""
+    """True if the data have changes that no primary of the cluster made, for example after a manual `pg_promote`."""
 
     @property
     def usable(self) -> bool:
@@ -53,12 +53,12 @@ class DataFolder(LocalValue, kw_only=True):
 
 
 class Folders:
-    """Reads and changes the folders of one resource, in a thread of its own."""
+    """Reads and modifies the directories of one resource, in a dedicated thread."""
 
     def __init__(self, resource_id: str, *, is_shared: bool = False) -> None:
         self.run = RUN_FOLDER / resource_id
         self.programs = Path("/nowhere")
-        """The folder with the programs for the data that `look` has last found."""
+        """The bindir for the data that `look` last found."""
         self.version = ""
         """The major version of these data. Empty if there are none."""
         self._found_for: tuple[str, str] | None = None
@@ -66,13 +66,16 @@ class Folders:
         self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S, is_shared=is_shared)
 
     def for_tasks(self) -> Folders:
-        """Return the same folders with another thread, so that work in the background never fails a health check."""
+        """Return a second instance with its own thread, so that background work never makes a health check fail."""
         other = Folders(self._id, is_shared=True)
         other.run = self.run
         return other
 
     async def look(self, settings: Settings) -> DataFolder:
-        """Return what the data folder contains. Raise CannotComeOnlineHere if no program here can use the data."""
+        """Return the state of the data directory.
+
+        Raise CannotComeOnlineHere if no installed version can use the data.
+        """
 
         def work() -> DataFolder:
             version, is_complete = data_version(settings), not _note(settings).exists()
@@ -101,14 +104,14 @@ class Folders:
             raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_folder}")
 
     async def has_database(self, settings: Settings) -> bool:
-        """Return True if the data folder has a database, unless it is an unfinished copy of this resource."""
+        """Return True if the data directory holds a database, other than an incomplete copy by this resource."""
         return await self._run(lambda: bool(data_version(settings)) and not self._has_own_note(settings))
 
     def _has_own_note(self, settings: Settings) -> bool:
         return _note(settings).exists() and _read_note(settings)[0] in {self._id, ""}
 
     async def program_identity(self) -> tuple[int, int] | None:
-        """Return a value that changes when a package replaces the server's program."""
+        """Return a value that changes when a package upgrade replaces the `postgres` binary."""
 
         def work() -> tuple[int, int] | None:
             with contextlib.suppress(OSError):
@@ -119,7 +122,7 @@ class Folders:
         return await self._run(work)
 
     async def log_disk_bytes(self, settings: Settings) -> int:
-        """Return the size of the disk that has the log, or that will get it."""
+        """Return the size of the disk that holds, or will hold, the WAL."""
 
         def work() -> int:
             wanted = Path(settings.wal_folder or settings.data_folder)
@@ -129,7 +132,7 @@ class Folders:
         return await self._run(work)
 
     async def is_full(self, settings: Settings) -> bool:
-        """Return True if the disk with the data or with the log has no room for the user of the server."""
+        """Return True if the data or WAL disk has no space left for the server's user."""
 
         def work() -> bool:
             try:
@@ -141,7 +144,7 @@ class Folders:
         return await self._run(work)
 
     async def authorities_changed_ns(self, settings: Settings) -> int:
-        """Return when the administrator's `ssl_ca_file` was changed last. Return 0 if there is no such file."""
+        """Return the ctime of the administrator's `ssl_ca_file`, or 0 if there is no such file."""
 
         def work() -> int:
             with contextlib.suppress(OSError):
@@ -152,9 +155,9 @@ class Folders:
         return await self._run(work) if given else 0
 
     async def replaceable(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
-        """Return the folders that a full copy must empty, besides the data folder. Change nothing.
+        """Return the directories besides the data directory that a base backup must empty. Change nothing.
 
-        Raise CannotComeOnlineHere if a folder that the copy needs has other files than those of this database.
+        Raise CannotComeOnlineHere if a required directory contains files that do not belong to this database.
         """
 
         def work() -> tuple[str, ...]:
@@ -179,9 +182,9 @@ class Folders:
         return await self._run(work)
 
     async def begin_copy(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
-        """Note on the disk that the data are not complete, and create their folders. Return all folders of the copy.
+        """Write the marker for incomplete data, and create their directories. Return all directories of the copy.
 
-        Raise CannotComeOnlineHere if a folder has other files, because a copy would delete them.
+        Raise CannotComeOnlineHere if a directory contains unrelated files, because the copy would delete them.
         """
         others = await self.replaceable(settings, tablespaces)
 
@@ -195,7 +198,7 @@ class Folders:
         return settings.data_folder, *others
 
     async def end_copy(self, settings: Settings) -> None:
-        """Remove the note that the data are not complete."""
+        """Remove the marker for incomplete data."""
 
         def work() -> None:
             with locate_file(str(_note(settings))) as location:
@@ -205,26 +208,26 @@ class Folders:
         await self._run(work)
 
     async def write(self, settings: Settings, files: Mapping[str, str]) -> None:
-        """Write configuration files, which only the user of the server can read."""
+        """Write configuration files that only the server's user can read."""
 
         def work() -> None:
             user = pwd.getpwnam(settings.user)
             with locate_file(str(self.run / SOCKET_FOLDER), make_folders=True) as location:
-                os.chown(self.run, os.geteuid(), os.getegid())  # before an upgrade, it belonged to the user
+                os.chown(self.run, os.geteuid(), os.getegid())  # an earlier release gave it to the user
                 with contextlib.suppress(FileExistsError):
                     os.mkdir(location.name, 0o755, dir_fd=location.folder)
                 os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
-            with contextlib.suppress(OSError):  # the package of PostgreSQL makes it, but not every package
+            with contextlib.suppress(OSError):  # most PostgreSQL packages create it, but not all
                 _make_folder_of(settings.user, Path(USUAL_SOCKETS), 0o755)
             for name, text in files.items():
                 with locate_file(str(self.run / name)) as location:
-                    write_file(location.folder, name, text.encode(), lasting=False)  # each start writes them again
+                    write_file(location.folder, name, text.encode(), lasting=False)  # every start rewrites them
                     os.chown(name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
 
         await self._run(work)
 
     async def remove(self) -> None:
-        """Remove the configuration files, and the link to the socket. The data stay."""
+        """Remove the configuration files and the symlink to the socket. Keep the data."""
 
         def work() -> None:
             shutil.rmtree(self.run, ignore_errors=True)
@@ -245,7 +248,7 @@ class Folders:
 
 
 def data_version(settings: Settings) -> str:
-    """Return the version of PostgreSQL that made the data, or an empty text if there are none. Raise OSError."""
+    """Return the PostgreSQL major version of the data, or "" if there are none. Raise OSError."""
     try:
         return read_start(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
     except (FileNotFoundError, NotADirectoryError):
@@ -257,7 +260,7 @@ def _entries(folder: Path) -> list[Path]:
 
 
 def _linked_folders(settings: Settings) -> list[str]:
-    """Return the folders for the log and for tablespaces that the data use, unless another version uses them, too."""
+    """Return the WAL and tablespace directories that the data use, unless another major version shares them."""
     data, own = Path(settings.data_folder), f"PG_{data_version(settings)}_"
     tablespaces = (one for one in _entries(data / "pg_tblspc") if all(p.name.startswith(own) for p in _entries(one)))
     return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]
@@ -273,7 +276,7 @@ def _make_folder_of(user_name: str, folder: Path, mode: int) -> None:
 
 
 def _read_note(settings: Settings) -> list[str]:
-    """Return the id in the note, and then its folders."""
+    """Return the resource id in the marker, followed by its directories."""
     return os.fsdecode(read_start(str(_note(settings)), 1 << 20)).split("\0")
 
 

@@ -1,8 +1,8 @@
-"""Lets a database whose replicas logged in with `replication_password` change to certificates, while it runs.
+"""Migrates a running database from `replication_password` to certificate authentication.
 
-The change is recorded in the database itself. As long as its role has that password, all replicas may use it, so nodes
-of both versions follow each other. The primary removes the password when no node needs it any more. From then on, no
-replica offers it again, whoever asks for it.
+The migration state is stored in the database itself. While the replication role has that password, all replicas may use
+it, so nodes of both versions can follow each other. The primary removes the password once no node needs it. From then
+on, no replica ever sends it again.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import Context, ResourceProblem
 
 UNUSED_S: Final = 30.0
-"""The primary removes the password if no replica without a certificate was connected for so long."""
+"""The primary removes the password once no replica has connected without a certificate for this long."""
 
 
 class FormerPassword:
-    """Knows if the database of one replica still has the former password."""
+    """Tracks whether one replica's database still has the legacy replication password."""
 
     def __init__(self, context: Context, server: Server) -> None:
         self.password = ""
-        """The text with which replicas log in. Empty if the database does not have it, or if that is not known."""
+        """The password with which replicas log in. Empty if the database does not have it, or if that is unknown."""
         self.users = ""
         """The addresses of the replicas without a certificate that are connected to this primary."""
         self._context, self._server = context, server
@@ -35,7 +35,7 @@ class FormerPassword:
         self._used_s: float | None = None
 
     async def look(self) -> None:
-        """Ask the server if its database has the password. Raise QueryFailed."""
+        """Query the server to see if the database still has the password. Raise QueryFailed."""
         if self._is_over:
             return
         password = await self._read_secret()
@@ -44,11 +44,11 @@ class FormerPassword:
         self.password = "" if self._is_over else password
 
     def begin_as_primary(self) -> None:
-        """Give the other replicas their full time to connect."""
+        """Restart the grace period in which the other replicas can connect."""
         self._used_s = None
 
     async def end_if_unused(self) -> None:
-        """Give up the password if no replica of this primary needs it any more. Raise QueryFailed."""
+        """Retire the password if no replica of this primary needs it anymore. Raise QueryFailed."""
         rows = await self._server.query(statements.WITHOUT_CERTIFICATE) if self.password else []
         self.users = ", ".join(address for (address,) in rows)
         if self.users or self._used_s is None:

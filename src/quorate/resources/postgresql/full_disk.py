@@ -1,7 +1,7 @@
-"""Decides what a primary does when its disk is full, so that clients can no longer write.
+"""Decides what a primary does when its disk is full and clients can no longer write.
 
-The primary gives up only if a replica follows it, and only once until the disk has room again. Otherwise it runs on and
-reports the full disk: clients can still read, and an administrator can delete data.
+The primary fails over only if a standby follows it, and only once until the disk has space again. Otherwise it keeps
+running and reports the full disk: clients can still read, and an administrator can delete data.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from quorate.resources.postgresql.server import Server
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
 FULL_CHECKS: Final = 2
-"""How many health checks in a row must find the disk full. One large query can fill the disk for a moment."""
+"""How many consecutive health checks must find the disk full. One large query can fill it briefly."""
 
 
 class FullDisk:
-    """Watches the disk of one replica while this replica is the primary."""
+    """Monitors the free disk space of one replica while it is the primary."""
 
     def __init__(self, context: Context, folders: Folders, server: Server) -> None:
         self._context, self._folders, self._server = context, folders, server
@@ -26,7 +26,7 @@ class FullDisk:
         """What the primary has done since the disk became full."""
 
     async def check(self) -> bool:
-        """Look at the disk as part of a health check. Return True if the disk has been full for some time."""
+        """Check the disk as part of a health check. Return True if it has been full for `FULL_CHECKS` checks."""
         if await self._is_full():
             self._full_checks += 1
         return self._full_checks >= FULL_CHECKS
@@ -39,9 +39,9 @@ class FullDisk:
         self._context.report_failure("embedded", self._words)
 
     async def before_start(self) -> None:
-        """Raise CannotComeOnlineHere at the first start after the failure, so that the group moves.
+        """Raise CannotComeOnlineHere on the first start after the failure, so that the group fails over.
 
-        A later start means that no other node has taken the group.
+        Any later start means that no other node has taken the group.
         """
         if self._step == "has_failed" and await self._is_full():
             self._step = "has_refused"
@@ -49,7 +49,7 @@ class FullDisk:
         self.end_leaving()
 
     async def is_leaving(self) -> bool:
-        """Return True if the replica must not report its position, because the cluster would choose it again."""
+        """Return True if the replica must withhold its position, so that the cluster does not choose it again."""
         return self._step in {"has_failed", "has_refused"} and await self._is_full()
 
     def end_leaving(self) -> None:

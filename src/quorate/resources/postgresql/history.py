@@ -1,8 +1,8 @@
-"""Gets a history file for every timeline into the user's archive, also for numbers that no server has used.
+"""Adds a history file for every timeline to the user's WAL archive, including numbers that no server has used.
 
-A restore finds the newest timeline by counting up, and stops without a warning at the first missing history file. The
-timeline is the generation, so a promotion that fails leaves such a gap. So does a primary that is lost before it has
-archived its own file. Decision 0212 has the reasons for the way in which the gaps are filled.
+A restore finds the newest timeline by counting up, and silently stops at the first missing history file. The timeline
+is the generation, so a failed promotion leaves such a gap. So does a primary that is lost before it has archived its
+own file. Decision 0212 explains how the gaps are filled.
 """
 
 from __future__ import annotations
@@ -16,40 +16,40 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 
 ATTEMPTS: Final = 3
-"""How often the archive must refuse a file, although it takes others. Then it has a file of this name already."""
+"""If the archive rejects a file this often while accepting others, it is assumed to have that file already."""
 OFFER: Final = read_script(__file__, "offer-history")
 
 
 def file_name(timeline: int) -> str:
-    """Return the name of the history file of a timeline."""
+    """Return the name of a timeline's history file."""
     return f"{timeline:08X}.history"
 
 
 def earlier_history(history: str, timeline: int) -> str:
-    """Return the history of an earlier timeline, from the history of the present one.
+    """Derive the history file of an earlier timeline from that of the current one.
 
-    For an ancestor, this is its real history. Any other timeline becomes a branch without changes.
+    For an ancestor, this is its real history. Any other timeline becomes an empty branch.
     """
     lines = (line for line in history.splitlines() if (words := line.split()) and words[0].isdigit())
     return "\n".join(f"{line}\n" for line in lines if int(line.split()[0]) < timeline)
 
 
 class HistoryArchive:
-    """Hands history files to the archiver of a primary, from one start as primary until all are archived."""
+    """Feeds history files to a primary's archiver, from its promotion until all are archived."""
 
     def __init__(self, context: Context, server: Server, generation: int) -> None:
         self._context, self._server, self._generation = context, server, generation
         self._missing: set[int] | None = None
-        """The timelines whose files the archive may lack. None until the database has said that."""
+        """The timelines whose files the archive may lack. None until the database has been queried."""
         self._offered_at: dict[int, int] = {}
-        """For each file that waits for the archiver: how often the archiver had failed before."""
+        """For each file that is queued for the archiver: the archiver's `failed_count` when it was queued."""
         self._refused_at: dict[int, int] = {}
-        """For each file that was taken back: how many files the archiver had archived before."""
+        """For each withdrawn file: the archiver's `archived_count` when it was withdrawn."""
         self._refusals = Counter[int]()
         self._is_done = False
 
     async def step(self) -> None:
-        """Do what is possible now, without waiting for the archiver. Raise QueryFailed and ResourceFailed."""
+        """Make progress without waiting for the archiver. Raise QueryFailed or ResourceFailed."""
         if self._is_done:
             return
         rows = await self._server.query(statements.archiver(file_name(self._generation)))
@@ -87,7 +87,7 @@ class HistoryArchive:
             await self._server.query(statements.RELOAD)  # otherwise the archiver sleeps for up to a minute
 
     async def _take_back(self, timeline: int, archived: int) -> None:
-        """Let the archiver go on with the other files. It would try this one for ever, and nothing else."""
+        """Withdraw a file from the queue. Otherwise the archiver would retry it forever, and archive nothing else."""
         assert self._missing is not None
         name, folder = file_name(timeline), self._server.settings.data_folder
         await self._server.run("/bin/rm", "-f", f"{folder}/pg_wal/archive_status/{name}.ready")

@@ -1,4 +1,4 @@
-"""Measures how far the replicas are behind their primary, and notices a replica that makes no progress."""
+"""Measures replication lag, and detects a standby that makes no progress."""
 
 from __future__ import annotations
 
@@ -11,29 +11,29 @@ from quorate.resources.postgresql.positions import LogState
 
 MOST_SAMPLES: Final = 2000
 CONNECT_S: Final = 10.0
-"""A replica counts as stalled if it has neither kept a connection nor applied a change for so long."""
+"""A standby counts as stalled if it has neither held a connection nor replayed WAL for this long."""
 APPLY_S: Final = 45.0
-"""The same for a replica that receives changes. By default, a reader may delay it for 30 s."""
+"""The same for a standby that is streaming. By default, a read query may delay replay for 30 s."""
 GIVE_UP_S: Final = 120.0
-"""A replica gets a new copy if it cannot use the log of a primary that has answered for so long."""
+"""A standby is rebuilt if it cannot use the WAL of a responsive primary for this long."""
 
 
 class Lags:
-    """Knows when one primary has written each part of its log. All times are those of this one node."""
+    """Tracks when one primary wrote each part of its WAL, to compute lag. All times are from this node's clock."""
 
     def __init__(self) -> None:
         self.of: dict[str, Lag] = {}
-        """The lag of each replica, by node. A replica that is away has what it has applied last."""
+        """The lag of each standby, by node. For a disconnected one, it is based on its last replay LSN."""
         self._samples: list[tuple[int, float]] = []
-        """Ends of the log, each with the time at which it was first seen."""
+        """WAL end LSNs, each with the time at which it was first seen."""
         self._applied: dict[str, int] = {}
 
     def note(self, end: int, applied: Mapping[str, int], now_s: float) -> None:
-        """Note the end of the log, and how much of it the connected replicas have applied."""
+        """Record the end of the WAL, and the replay LSN of each connected standby."""
         self._applied.update(applied)
         if not self._samples or self._samples[-1][0] < end:
             self._samples.append((end, now_s))
-        if len(self._samples) > MOST_SAMPLES:  # old times need less precision
+        if len(self._samples) > MOST_SAMPLES:  # old samples need less resolution
             del self._samples[1 : MOST_SAMPLES // 2 : 2]
         self.of = {node: self._lag(place, end, now_s) for node, place in self._applied.items()}
 
@@ -45,7 +45,7 @@ class Lags:
 
 
 class Stall:
-    """Watches the progress of one standby, since it has begun to follow a primary."""
+    """Monitors the progress of one standby since it started to follow a primary."""
 
     def __init__(self, now_s: float) -> None:
         self._worked_s = self._excused_s = now_s
@@ -53,23 +53,26 @@ class Stall:
         self._is_connected = False
 
     def note(self, state: LogState, now_s: float) -> None:
-        """Note what the standby says. A connection counts only if it lasts: after a wrong entry, it begins again."""
+        """Record the standby's state.
+
+        A connection counts only if it lasts: an invalid WAL record causes a reconnect.
+        """
         last, self._last = self._last, state
         self._is_connected = state.streams and last is not None and last.receiver == state.receiver
         if (last is not None and state.newest > last.newest) or (self._is_connected and state.replay == "idle"):
             self._worked_s = now_s
 
     def is_hopeless(self, primary_problem: str, now_s: float) -> bool:
-        """Return True if only a new copy can help. Call this after each question to the primary."""
+        """Return True if only a rebuild can help. Call this after each query to the primary."""
         if primary_problem or self._is_connected or self._last is None or self._last.replay in {"paused", "blocked"}:
             self._excused_s = now_s
         return now_s - max(self._worked_s, self._excused_s) >= GIVE_UP_S
 
     def reason(self, primary_problem: str, now_s: float) -> str:
-        """Return why the standby makes no progress, or an empty text. `primary_problem` says why it has no primary."""
+        """Return why the standby makes no progress, or "". `primary_problem` says why it cannot reach its primary."""
         if now_s - self._worked_s < (APPLY_S if self._is_connected else CONNECT_S):
             return ""
-        if self._last is None:  # it is sealed until the primary answers, or it still reads its own log
+        if self._last is None:  # sealed until the primary responds, or still replaying its own WAL
             return primary_problem
         if self._last.replay == "paused":
             return "somebody has paused it; run SELECT pg_wal_replay_resume() there"

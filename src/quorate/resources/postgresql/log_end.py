@@ -1,4 +1,4 @@
-"""Finds the end of the log of a running server."""
+"""Finds the end of a running server's WAL."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ from quorate.resources.postgresql.statements import RELEASE_REPLAY, newest_file
 from quorate.sdk.replicated_type import ReplicaPosition
 
 LIMIT_S: Final = 1.0
-"""The longest wait until the end is known."""
+"""The timeout for determining the end of the WAL."""
 INTERVAL_S: Final = 0.01
 
 
 class ServerLog:
-    """The log of a running server."""
+    """Queries the WAL position of a running server."""
 
     def __init__(self, server: Server) -> None:
         self.refusal = ""
-        """Why the server has refused the last question. Empty if it has answered, or if it is only starting."""
+        """Why the server rejected the last query. Empty if it responded, or if it is just starting up."""
         self._server = server
 
     async def state(self, *, standby: bool = False) -> LogState | None:
-        """Return what a primary or a standby says about its log, or None if it does not answer."""
+        """Return the WAL state of a primary or standby, or None if it does not respond."""
         identity, kind = (STANDBY_IDENTITY, TELLS_TIMELINE) if standby else (PRIMARY_IDENTITY, "")
         try:
             rows = await self._server.query(STATE_QUERY, identity, kind=kind)
@@ -46,7 +46,7 @@ class ServerLog:
         return read_state(rows)
 
     async def end_of_primary(self) -> ReplicaPosition | None:
-        """Return the end of an entry that is on the disk. Normally the newest one is written after a moment."""
+        """Wait until the newest WAL record is flushed, and return its end position. Return None on timeout."""
         newest, deadline_s = 0, asyncio.get_running_loop().time() + LIMIT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state()
@@ -59,10 +59,10 @@ class ServerLog:
         return None
 
     async def end_of_standby(self, *, follows: bool) -> LogState | None:
-        """Return the state of a standby when it has applied everything on its disk.
+        """Return a standby's state once it has replayed all WAL on its disk, or None on timeout.
 
-        If it follows a primary, it may have more. Otherwise a failover may wait for it, so readers must give way.
-        Return None if that takes too long.
+        If it follows a primary, it may have more. Otherwise a failover may be waiting, so conflicting read queries are
+        terminated.
         """
         deadline_s = asyncio.get_running_loop().time() + LIMIT_S
         while asyncio.get_running_loop().time() < deadline_s:
@@ -82,7 +82,7 @@ class ServerLog:
             return state.waits
         if follows or state.newest >= state.on_disk:
             return True
-        # What it has received last may be the beginning of an entry, which will never be complete.
+        # The last data received may be the start of a WAL record that will never be complete.
         try:
             found = await self._server.query(newest_file(state.newest))
         except QueryFailed:
@@ -92,4 +92,4 @@ class ServerLog:
             return True
         path = f"{self._server.settings.data_folder}/pg_wal/{file}"
         end = await self._server.run("pg_waldump", "--limit", "1", "--start", place_text(state.newest), path)
-        return end.exit_code == 1  # it has found no whole entry; after any other end, that is not known
+        return end.exit_code == 1  # no complete record found; any other exit status is inconclusive

@@ -17,7 +17,7 @@ from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, port_property
 
 _AT_ONCE: Final = TakesEffect.AT_ONCE
-"""The type itself reloads such a property, or shows that it waits for a restart of each replica."""
+"""The type itself reloads such a property, or reports it as pending a restart of each replica."""
 
 MANIFEST: Final = Manifest(
     name="postgresql",
@@ -158,5 +158,5 @@ class Settings(msgspec.Struct, frozen=True):
 
     @property
     def given(self) -> dict[str, str]:
-        """Return the value of each setting of PostgreSQL in `settings`, by its name."""
+        """Return the PostgreSQL parameters in `settings`, by name."""
         return {name.strip(): value.strip() for name, _, value in (entry.partition("=") for entry in self.settings)}

@@ -1,4 +1,4 @@
-"""Lets the commits of a primary wait for its members, and says on which replicas the primary can rely."""
+"""Manages a primary's synchronous standbys (its members), and reports which standbys are in sync."""
 
 from __future__ import annotations
 
@@ -26,41 +26,41 @@ from quorate.sdk.replicated_type import MembersDoNotFollow
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context
 
 MEMBERS_LIMIT_S: Final = 60.0
-"""The longest time in which the members must get the first change of a new primary."""
+"""The timeout for the synchronous standbys to receive a new primary's first change."""
 CONNECT_LIMIT_S: Final = 5.0
-"""The longest time in which a new primary waits while too few members are connected to it."""
+"""How long a new primary waits while too few synchronous standbys are connected."""
 LEAVE_BYTES: Final = 128 << 20
 RETURN_BYTES: Final = 16 << 20
-"""A member stops counting if it has applied so much less than the best replica, and counts again when it is so near."""
+"""A member is dropped when its replay lags the best replica by `LEAVE_BYTES`, and readmitted within `RETURN_BYTES`."""
 
 
 def without_backlog(applied: Mapping[str, int], members: Collection[str], copies: int) -> set[str]:
-    """Return the replicas that are not far behind the best members. `applied` says how far each has applied the log.
+    """Return the standbys that are not far behind the best members. `applied` holds the replay LSN of each.
 
-    A failover waits until every member has applied its whole log. The best members always stay, so that each commit
-    still has its `copies`. Other replicas set no standard, because the cluster may never rely on them.
+    A failover waits until every member has replayed all its WAL. The best members always stay, so that each commit
+    still has its `copies`. Non-members are not used as the baseline, because the cluster may never rely on them.
     """
     best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:copies], default=0)
     return {node for node, end in applied.items() if best - end <= (LEAVE_BYTES if node in members else RETURN_BYTES)}
 
 
 class Members:
-    """The replicas for which the commits of a primary wait. All functions raise QueryFailed and ResourceFailed."""
+    """The synchronous standbys of a primary. All methods raise QueryFailed or ResourceFailed."""
 
     def __init__(self, context: Context, server: Server, setting: LoadedSetting, former: FormerPassword) -> None:
         self.problem = ""
-        """Says who has posed as a replica since the start of this primary. Empty if nobody was seen."""
+        """A warning about a session that has impersonated a standby since this primary started, or ""."""
         self.lags = Lags()
         self._context, self._server, self._setting, self._former = context, server, setting, former
         self._names: tuple[str, ...] = ()
         self._copies = 0
         self._unprotected_until = 0
-        """Commits up to this place in the log may have been acknowledged without waiting for the members."""
+        """Commits up to this LSN may have been acknowledged without waiting for the synchronous standbys."""
 
     async def admit_clients(self, names: tuple[str, ...], copies: int, end: int) -> None:
-        """Let a new primary admit clients when `copies` of these nodes have the log up to `end`.
+        """Admit clients to a new primary once `copies` of these nodes have the WAL up to `end`.
 
-        With fewer nodes, it admits them at once, but their commits wait.
+        With fewer nodes than that, admit them immediately, but their commits wait.
         """
         self._names, self._copies, self._unprotected_until = names, copies, 0
         self.problem, self.lags = "", Lags()
@@ -77,7 +77,7 @@ class Members:
         return replace(self._setting.current, acknowledged_by=wanted, slots_of_members=slots)
 
     def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the names that count for these nodes. A replica from before release 3 has the name of its node."""
+        """Return the application names of these nodes. A replica from before release 3 uses its bare node name."""
         return (*map(standby_name, nodes), *(nodes if self._former.password else ()))
 
     async def _wait_for(self, end: int) -> None:
@@ -97,7 +97,7 @@ class Members:
                 )
 
     async def use(self, names: tuple[str, ...], copies: int) -> None:
-        """Change who must have each change. Commits wait for a moment, until the former setting has surely ended."""
+        """Change the synchronous standbys. Commits block briefly, until the previous setting is surely out of use."""
         self._names, self._copies = names, copies
         if self._setting.is_used(self._wanted()):
             return
@@ -111,10 +111,10 @@ class Members:
             await self._server.query(*statements.release_commits(self._standbys(names)))
 
     async def followers(self) -> Mapping[str, int]:
-        """Return how much of the log each replica has on which the primary can rely. First undo ALTER SYSTEM.
+        """Return the flush LSN of each standby that the primary can rely on. First undo any ALTER SYSTEM.
 
-        A replica is left out while it lacks commits that did not wait for it. If no replica is left, the cluster
-        records that only the primary has every commit.
+        A standby is omitted while it lacks commits that did not wait for it. If none is left, the cluster records that
+        only the primary is in sync.
         """
         await self._end_false_standbys()
         await self._setting.check()
@@ -132,10 +132,10 @@ class Members:
         return {node: has[node] for node in without_backlog(applied, self._names, self._copies)}
 
     async def _end_false_standbys(self) -> None:
-        """End the sessions that pose as members, and rely on no replica that lacks what they have confirmed.
+        """Terminate sessions that impersonate a member, and rely on no standby that lacks the LSN they confirmed.
 
-        Until it starts again, PostgreSQL lets no commit wait that lies before the highest confirmed place. That also
-        holds if the place is far beyond the end of the log, and if the session has ended.
+        Until it restarts, PostgreSQL does not make a commit wait if it is below the highest confirmed LSN. That holds
+        even if the LSN is far beyond the end of the WAL, and after the session has ended.
         """
         for user, address, confirmed, _ in await self._server.query(statements.END_FALSE_STANDBYS):
             ((end,),) = await self._server.query(statements.LOG_END)

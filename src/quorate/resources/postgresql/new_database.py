@@ -1,4 +1,4 @@
-"""Creates an empty database."""
+"""Creates an empty database cluster with initdb."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from quorate.runtime.shell_scripts import shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 
 SEGMENT_MIB: Final = "4"
-"""The size of a file of the log. A promotion copies the newest one, which takes 0.1 s with the usual 16 MiB."""
+"""The WAL segment size. A promotion copies the newest segment, which takes 0.1 s at the default 16 MiB."""
 
 
 async def create_database(context: Context, folders: Folders, server: Server) -> None:
-    """Create a database in a data folder that has none. Raise CannotComeOnlineHere and ResourceFailed."""
+    """Run initdb in a data directory that has no database. Raise CannotComeOnlineHere or ResourceFailed."""
     settings = server.settings
     if settings.take_over and not await folders.has_database(settings):
         raise nothing_to_take_over(settings.data_folder)
@@ -28,7 +28,7 @@ async def create_database(context: Context, folders: Folders, server: Server) ->
     usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", SEGMENT_MIB)
     log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
     fixed = ("--pgdata", settings.data_folder, "--username", settings.user, *log)
-    step = server.run("initdb", *usual, *settings.initdb_options, *fixed, limit_ms=600_000)  # the last one counts
+    step = server.run("initdb", *usual, *settings.initdb_options, *fixed, limit_ms=600_000)  # the last option wins
     end = await wait_with_progress(context, "creating the database", step)
     await server.kill()
     if end.exit_code != 0:

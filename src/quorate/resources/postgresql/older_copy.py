@@ -1,7 +1,7 @@
-"""Keeps data from becoming primary if they have less than their replica has reported.
+"""Prevents the promotion of stale data, which are behind the position that their replica has reported.
 
-Somebody has then put an older copy in their place. The replicas could not follow such a primary, so it would go on
-alone, and they would replace their newer data by its data.
+That happens if the data were replaced by an older copy. The standbys could not follow such a primary, so it would
+continue alone, and they would overwrite their newer data with its data.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ MARK: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARK)
 
 
 def older_copy(server: Server) -> CannotComeOnlineHere:
-    """Return the error for data that lack changes."""
+    """Return the error for data that are behind their reported position."""
     return CannotComeOnlineHere(
         f"the data in {server.settings.data_folder} are older than those that this node had before"
     )
 
 
 async def check_recovered(server: Server, log: ServerLog, reached: tuple[int, ...], *, standby: bool) -> None:
-    """Check a server that has just started after a crash, or as standby. It has admitted no client yet.
+    """Check a server that has just started after a crash, or as a standby, and has not admitted clients yet.
 
-    Raise CannotComeOnlineHere if its log ends before `reached`, and ResourceFailed if it does not answer.
+    Raise CannotComeOnlineHere if its WAL ends before `reached`, and ResourceFailed if it does not respond.
     """
     state = None if standby else await log.state()
     while standby and state is None and server.running and not log.refusal:
@@ -35,6 +35,6 @@ async def check_recovered(server: Server, log: ServerLog, reached: tuple[int, ..
         raise ResourceFailed(log.refusal or "PostgreSQL has ended while it read its log")
     if state.position.order < reached:
         await server.kill()
-        if not standby:  # the recovery has written entries where the real log has others
+        if not standby:  # crash recovery has written records that diverge from the real WAL
             await server.run(*shell_command(MARK, server.settings.data_folder))
         raise older_copy(server)

@@ -1,7 +1,7 @@
-"""Finds out up to which change a replica has its data. Places in PostgreSQL's log are numbers of bytes.
+"""Determines a replica's WAL position. LSNs are represented as byte offsets.
 
-Only places between two entries of the log are reported. After a crash, the replica still has these entries. It can lose
-the beginning of an entry whose end has not arrived.
+Only record boundaries are reported. After a crash, the replica still has all complete records, but it can lose the
+start of a record whose end had not arrived.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_eve
 STANDBY_IDENTITY: Final = "IDENTIFY_SYSTEM"
 PRIMARY_IDENTITY: Final = """SELECT system_identifier,
 ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::integer FROM pg_control_system()"""
-"""Two questions for the identity of the data, and the generation."""
+"""The queries for the system identifier and the timeline, on a standby and on a primary."""
 
 LIMITS: Final = {
     "max_connections": "max_connections setting",
@@ -34,47 +34,47 @@ LIMITS: Final = {
     "max_wal_senders": "max_wal_senders setting",
     "max_worker_processes": "max_worker_processes setting",
 }
-"""The settings that must not be lower on a standby than in its log, with their names in pg_controldata."""
+"""The settings that must not be lower on a standby than in its WAL, with their labels in pg_controldata."""
 
 _PAGE_BYTES: Final = 8192
 _PAGE_HEAD_BYTES: Final = 24
 _SEGMENT_HEAD_BYTES: Final = 40
 _LAST_ENTRY_BYTES: Final = 120
-"""The size of the entry that PostgreSQL 15 to 18 write last when they are stopped."""
+"""The size of the shutdown checkpoint record in PostgreSQL 15 to 18."""
 
 
 class LogState(LocalValue, kw_only=True):
-    """What a running server says about its log."""
+    """The WAL status that a running server reports."""
 
     data: str
     generation: int
     is_standby: bool
     newest: int
-    """The end of the newest entry that a standby has applied, or that a primary has made."""
+    """The replay LSN of a standby, or the insert LSN of a primary."""
     on_disk: int | None
-    """What a standby has received since its start, or what a primary has written to its disk.
+    """The receive LSN of a standby (None if it has received nothing since its start), or the flush LSN of a primary.
 
-    It can end in the middle of an entry."""
+    It can be in the middle of a record."""
     waits: bool
-    """True if a standby waits, because it found nothing more on its disk."""
+    """True if a standby is waiting because it has found no more WAL on its disk."""
     receiver: str
-    """The id of the process with which a standby receives changes. Empty if it receives none."""
+    """The PID of a standby's WAL receiver. Empty if it is not streaming."""
     replay: str
-    """`idle` if a standby waits for the primary, `blocked` if it waits for a reader, or `paused`. Otherwise empty."""
+    """`idle` if replay waits for the primary, `blocked` if it waits for a read query, or `paused`. Otherwise empty."""
 
     @property
     def streams(self) -> bool:
-        """Return True if a standby receives changes."""
+        """Return True if a standby is streaming WAL."""
         return bool(self.receiver)
 
     @property
     def position(self) -> ReplicaPosition:
-        """Return the position of the newest entry."""
+        """Return the position of the newest WAL record."""
         return ReplicaPosition(self.data, (self.generation, self.newest))
 
 
 def read_state(rows: list[Row]) -> LogState:
-    """Read the answers to STATE_QUERY and to one of the questions for the identity."""
+    """Parse the result rows of `STATE_QUERY` and one of the identity queries."""
     standby, newest, on_disk, waits, receiver, replay = rows[0]
     data, generation, *_ = rows[1]
     return LogState(
@@ -90,30 +90,30 @@ def read_state(rows: list[Row]) -> LogState:
 
 
 class ControlData(LocalValue, kw_only=True):
-    """What a stopped server has written about itself."""
+    """The parsed output of pg_controldata."""
 
     data: str
     generation: int
     has_checkpoint: bool
-    """False if the server has written no checkpoint yet in this generation."""
+    """False if the server has not written a checkpoint on this timeline yet."""
     was_standby: bool
     is_shut_down: bool
-    """True if the server has written its last checkpoint, as primary or as standby."""
+    """True if the server has completed its shutdown checkpoint, as a primary or as a standby."""
     ended_cleanly: bool
-    """True if the server was a primary that was stopped cleanly. Then its last entry is known."""
+    """True if the server was a primary that was shut down cleanly. Its last WAL record is then known."""
     end: int
-    """The end of the last entry, if the server ended cleanly."""
+    """The end LSN of the last WAL record, if the server was shut down cleanly."""
     limits: Mapping[str, int]
-    """The values of LIMITS that a standby needs to apply the log."""
+    """The values of `LIMITS` that a standby needs to replay the WAL."""
 
     @property
     def position(self) -> ReplicaPosition | None:
-        """Return the position, or None if only a start of the server can find it out."""
+        """Return the position, or None if it can only be determined by starting the server."""
         return ReplicaPosition(self.data, (self.generation, self.end)) if self.ended_cleanly else None
 
 
 def read_control_data(output: str) -> ControlData:
-    """Read the output of pg_controldata."""
+    """Parse the output of pg_controldata."""
     values = {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
     state = values["Database cluster state"]
     checkpoint = int(values["Latest checkpoint's TimeLineID"])
@@ -131,13 +131,13 @@ def read_control_data(output: str) -> ControlData:
 
 
 def log_place(text: str) -> int:
-    """Return the number of a place in the log, such as `1/A0000028`."""
+    """Parse an LSN such as `1/A0000028` into a byte offset."""
     high, _, low = text.partition("/")
     return (int(high, 16) << 32) + int(low, 16)
 
 
 def place_text(place: int) -> str:
-    """Return a place in the log as PostgreSQL writes it."""
+    """Format an LSN in PostgreSQL's notation."""
     return f"{place >> 32:X}/{place & 0xFFFFFFFF:X}"
 
 
@@ -149,33 +149,34 @@ def _end_of_last_entry(begin: int, segment_bytes: int) -> int:
 
 
 def entry_end(place: int) -> int:
-    """Return where the last entry before `place` ended, or a little less. A new page begins with a head of its own."""
+    """Return the end of the last record before `place`, or slightly less. Each WAL page starts with a header."""
     return place - place % _PAGE_BYTES if place % _PAGE_BYTES <= _SEGMENT_HEAD_BYTES else place
 
 
 class PrimaryState(LocalValue, kw_only=True):
-    """What a replica must know about a primary before it follows this primary."""
+    """What a standby needs to know about a primary before following it."""
 
     data: str
     generation: int
     end: int
     begins: Mapping[int, int]
-    """The beginning of the oldest file of its log, for each generation that has one."""
+    """The start LSN of the oldest WAL segment on each timeline that has one."""
     earlier: Mapping[int, int]
-    """The end of each earlier generation that belongs to the history of the data."""
+    """The end LSN of each ancestor timeline."""
     knows_prefix: bool
-    """True if the primary counts a replica under a name with NAME_PREFIX."""
+    """True if the primary expects standby names with `NAME_PREFIX`."""
 
     def can_continue(self, position: ReplicaPosition) -> bool:
-        """Return True if the primary has everything that a replica at this position has, and all that follows."""
+        """Return True if a standby at this position has not diverged, and the primary has all the WAL that it needs."""
         generation, place = position.order
         end = self.end if generation == self.generation else self.earlier.get(generation, -1)
         return self.data == position.data and place <= end and self._can_send_from(place)
 
     def _can_send_from(self, place: int) -> bool:
-        """PostgreSQL sends the end of a generation from the first file of the next one.
+        """Return True if the primary still has all WAL from this LSN on.
 
-        With an archive, a promotion renames the last file of its former generation, which can also be the first one.
+        PostgreSQL sends the end of a timeline from the first segment of the next one. With archiving, a promotion
+        renames the last segment of the previous timeline, which can also be its first.
         """
         needed = sorted((*(one for one, end in self.earlier.items() if end > place), self.generation))
         begins = [self.begins.get(one, math.inf) for one in needed]
@@ -192,11 +193,11 @@ pg_size_bytes(current_setting('wal_segment_size')),
 convert_from(pg_read_binary_file('pg_wal/' || left(file, 8) || '.history', 0, 1000000, true), 'UTF8'),
 current_setting('quorate.name_prefix', true)
 FROM own"""
-"""The question to a primary. A standby returns no row."""
+"""The query for a primary's `PrimaryState`. A standby returns no row."""
 
 
 def read_primary(rows: list[Row]) -> PrimaryState | None:
-    """Read the answer to PRIMARY_QUERY. Return None if the other server is no primary."""
+    """Parse the result of `PRIMARY_QUERY`. Return None if the server is not a primary."""
     if not rows:
         return None
     data, generation, end, oldest, file_bytes, history, prefix = rows[0]

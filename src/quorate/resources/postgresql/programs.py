@@ -1,4 +1,4 @@
-"""Find the programs of PostgreSQL on this node. Distributions put each major version into a folder of its own."""
+"""Find PostgreSQL's binaries on this node. Distributions install each major version in its own directory."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from typing import Final
 from quorate.resources.postgresql.manifest import Settings
 
 VERSIONS: Final = ("15", "16", "17", "18")
-"""The major versions whose log and control file the type can read, the oldest first."""
+"""The major versions whose WAL and control file the type can read, oldest first."""
 FOLDERS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/local/pgsql/bin", "usr/bin")
-"""The folders of Debian and Ubuntu, of PGDG's packages for RHEL, of a build from the source, and of RHEL itself."""
+"""The bindirs of Debian and Ubuntu, PGDG's RHEL packages, a source build, and RHEL itself."""
 
 
 class NoPrograms(Exception):
-    """This node has no programs that can use the data. The text says what to do."""
+    """Raised if no installed PostgreSQL version can use the data. The message says what to do."""
 
 
 def find_programs(settings: Settings, data_version: str, root: Path = Path("/")) -> Path:
-    """Return the folder with the programs for data of this version. Without data, return that of the newest version.
+    """Return the bindir for data of this major version, or that of the newest version if there are no data.
 
-    The data choose the version, so the installation of a newer one changes nothing. Raises NoPrograms.
+    The data determine the version, so installing a newer one changes nothing. Raises NoPrograms.
     """
     folders = [Path(settings.program_folder)] if settings.program_folder else _usual_folders(root)
     installed = {_version_in(folder): folder for folder in reversed(folders)}
@@ -45,7 +45,7 @@ def _usual_folders(root: Path) -> list[Path]:
 
 
 def _version_in(folder: Path) -> str:
-    """Return the major version of the server in a folder, or an empty text. Root runs no program to find it."""
+    """Return the major version of the server in a directory, or "". Nothing is executed, because this runs as root."""
     small = folder / "pg_controldata"
     try:
         if not ((folder / "postgres").exists() and small.is_file()):

@@ -1,10 +1,11 @@
-"""The resource type PostgreSQL: one primary, which clients use, and replicas that follow it on other nodes.
+"""The resource type PostgreSQL: one primary, which clients use, and standbys on other nodes.
 
-A standby admits clients, which can only read. So a client with a list of hosts passes it, also while it follows nobody.
-A new primary admits no client until its members follow, so no client writes on top of changes that could still be lost.
+A standby admits read-only clients, so a client with a multi-host connection string skips it, even while it follows no
+primary. A new primary admits no clients until its synchronous standbys follow it, so no client writes on top of changes
+that could still be lost.
 
-The number of a timeline is the generation of the cluster. Without that, two nodes that were promoted without knowing of
-each other would use the same timeline for different data.
+The timeline ID is the cluster's generation. Otherwise two nodes that were promoted independently would use the same
+timeline for different data.
 """
 
 from __future__ import annotations
@@ -53,16 +54,15 @@ from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPos
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceFailed, ResourceProblem
 
 READY_LIMIT_S: Final = 2.0
-"""How long `stand_by` waits for the server and for the primary. What takes longer goes on afterwards."""
+"""How long `stand_by` waits for the server and the primary. Slower work continues afterwards."""
 QUICK_LIMIT_S: Final = 2.0
 THOROUGH_LIMIT_S: Final = 3.0
-"""How long a new client may wait for the first answer, in each of the two health checks.
+"""How long a new connection may wait for the first response, in the looks-alive and is-alive checks.
 
-With seven waiting programs for each processor, a server needed at most 0.3 s.
-"""
+With seven runnable processes per CPU, a server needed at most 0.3 s."""
 INTERVAL_S: Final = 0.01
 SLOTS_S: Final = 10.0
-"""Seconds between two checks if a standby has copies of all logical slots."""
+"""The interval between checks that a standby has synchronized all logical slots."""
 BEFORE_PROMOTION: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARK)
 
 
@@ -73,7 +73,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has the user and the version of PostgreSQL that its data need, and try the settings."""
+        """Check that this node has the user and the required PostgreSQL version, and validate the settings."""
         settings = self.read_settings(Settings)
         try:
             programs = find_programs(settings, data_version(settings))
@@ -111,45 +111,46 @@ class Postgresql(ReplicatedType):
         self._stall = Stall(running_time_s())
         self._slot_problem, self._slots_due_s = "", 0.0
         self._is_primary = self._stands_by = False
-        """If the server works with a complete copy, as primary or as standby."""
+        """Whether the server runs on complete data, as primary or as standby."""
         self._is_sealed = False
-        """True if the standby certainly receives nothing."""
+        """True if the standby is guaranteed to receive no WAL."""
         self._misses_data = False
-        """True if the replica had no data when it was sealed. They can return, for example with their disk."""
+        """True if the replica had no data when it was sealed. They can reappear, for example when their disk is
+        mounted."""
         self._sealed_at: ReplicaPosition | None = None
         """The position of a sealed replica, which cannot change."""
         self._primary_problem = self._start_problem = ""
         self._followed: Replica | None = None
-        """The replica that this one should follow. It follows only if the other one can continue its data."""
+        """The primary that this replica should follow. It does so only if it can catch up from that primary."""
         self._fits = True
         self._streams = False
         self._end_report: asyncio.Task[None] | None = None
 
     @override
     async def close(self) -> None:
-        """Remove the configuration and the keys. The data stay, because nobody could bring them back."""
+        """Remove the configuration and the keys. Keep the data, because they could not be recovered."""
         await self._backups.stop_all()
         await self._folders.remove()
 
     @override
     async def control(self, verb: str, body: Json) -> Json:
-        """Begin a backup or a restore, or return how far it is."""
+        """Start a backup or restore job, or return its progress."""
         return await self._backups.job(body) if verb == JOB_VERB else await super().control(verb, body)
 
     # ---------------------------------------------------------------- data
 
     @override
     async def has_data(self) -> bool:
-        """Return True if the data folder has a database, of any version."""
+        """Return True if the data directory holds a database of any version."""
         return await self._folders.has_database(self.read_settings(Settings))
 
     @override
     async def create(self) -> None:
-        """Create an empty database, or use the one that exists in the data folder."""
+        """Create an empty database, or use the one that exists in the data directory."""
         await self.terminate()
         settings = await self._renew_settings()
         await self._server.require_unused(settings)
-        if (await self._folders.look(settings)).has_diverged:  # a person has chosen these data
+        if (await self._folders.look(settings)).has_diverged:  # the administrator has chosen these data
             await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARK}")
         if not (await self._folders.look(settings)).usable:
             await create_database(self.context, self._folders, self._server)
@@ -166,7 +167,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
-        """Let the data in the named folder be this replica. The former data stay in another folder."""
+        """Adopt the data in the named directory. The previous data are kept in a sibling directory."""
         self._disk.end_leaving()
         await self.offline()
         settings = self._server.settings = self.read_settings(Settings)
@@ -184,7 +185,7 @@ class Postgresql(ReplicatedType):
         return self._sealed_at.data, used
 
     async def _give_up_former_data(self, primary: Replica) -> None:
-        """Give up data from before an adoption, but only when a primary runs with the adopted ones."""
+        """Discard data from before an adoption, but only once a primary is running with the adopted data."""
         settings, other = self.read_settings(Settings), self._backups.other_data
         if await other.is_given_up(settings, self.given_up):
             self._server.settings = settings
@@ -195,12 +196,12 @@ class Postgresql(ReplicatedType):
 
     @override
     async def rebuild(self, primary: Replica) -> None:
-        """Get the differences from the primary, or a full copy, and follow it."""
+        """Rebuild the replica with pg_rewind or a base backup, and follow the primary."""
         self._disk.end_leaving()
         await self.offline()
         await self._backups.before_rebuild()
         await self._server.require_unused(self.read_settings(Settings))
-        await ports_of(self.read_settings(Settings)).require_free()  # otherwise each copy would be in vain
+        await ports_of(self.read_settings(Settings)).require_free()  # otherwise every rebuild would be wasted
         await self._give_up_former_data(primary)
         settings = await self._renew_settings()
         await self._setting.write()
@@ -210,10 +211,10 @@ class Postgresql(ReplicatedType):
             await self._copies.replace(
                 primary, tablespaces, lambda: self._backups.copy(ask, after_adoption=after_adoption)
             )
-            await self._changes.look_at_programs(settings)  # the copy has brought its version
+            await self._changes.look_at_programs(settings)  # the copied data determine the version
             await self._setting.write(primary, uses_prefix=self._copies.knows_prefix)
             await self._server.start(standby=True)
-            # The copied files are not from one moment. Only the log of the primary makes them one whole.
+            # The copied files become consistent only by replaying the primary's WAL.
             self._copies.progress = "reading the log of the primary"
             await wait_with_progress(self.context, self._copies.progress, self._become_whole(primary))
         await self._folders.end_copy(settings)
@@ -225,7 +226,7 @@ class Postgresql(ReplicatedType):
         self._stall, self._slot_problem, self._slots_due_s = Stall(running_time_s()), "", 0.0
 
     async def _become_whole(self, primary: Replica) -> None:
-        """Wait until a new copy answers. That can take long, and the cluster may replace its keys meanwhile."""
+        """Wait until a rebuilt standby is consistent. That can take long, and the keys may be rotated meanwhile."""
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(READY_LIMIT_S):
@@ -239,7 +240,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def stand_by(self, primary: Replica | None) -> None:
-        """Run the server as standby, and let it follow the primary if the primary can continue its data."""
+        """Run the server as a standby, and follow the primary if the standby can catch up from it."""
         if primary is not None:
             self._disk.end_leaving()
         if not self._stands_by or self._has_other_port:
@@ -247,7 +248,7 @@ class Postgresql(ReplicatedType):
         if not self._server.running:
             await self._start_standby()
         elif self._setting.current.primary != primary:
-            await self.seal()  # only then it is certain which changes this replica has
+            await self.seal()  # only then is this replica's position exact
         self._begin_to_follow(primary)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(READY_LIMIT_S):
@@ -256,7 +257,7 @@ class Postgresql(ReplicatedType):
 
     @property
     def _has_other_port(self) -> bool:
-        """Return True if the server must restart before it works with others. All replicas need the same port."""
+        """Return True if the port has changed, so the server must restart. All replicas need the same port."""
         return self._server.settings.port != self.read_settings(Settings).port
 
     @override
@@ -265,7 +266,7 @@ class Postgresql(ReplicatedType):
         await self.offline()
 
     async def _start_standby(self) -> None:
-        """Start the server so that it follows nobody."""
+        """Start the server as a standby without a primary."""
         await self._folders.require_usable(await self._renew_settings())
         await self._server.require_unused(self._server.settings)  # after `pg_ctl restart`, it reads the same files
         await self._setting.write(readers=True)
@@ -273,7 +274,7 @@ class Postgresql(ReplicatedType):
         self._stands_by, self._is_sealed, self._sealed_at = True, True, None
 
     async def _follow(self) -> bool:
-        """Follow the primary if it can continue the data of this replica. Return False if that is not known yet."""
+        """Follow the primary if this replica can catch up from it. Return False if that is not known yet."""
         if self._followed is not None:
             if not self._server.running:
                 raise ResourceFailed(f"the standby has ended: {await self._server.why_not_started()}")
@@ -301,7 +302,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def seal(self) -> None:
-        """Let the standby receive no more changes. From now on, it cannot log in to any primary."""
+        """Stop the standby from receiving WAL. From now on, it cannot log in to any primary."""
         self._followed, self._streams = None, False
         if not self._stands_by:
             await self.offline()
@@ -311,7 +312,7 @@ class Postgresql(ReplicatedType):
             try:
                 await self._setting.load(replace(self._setting.current, primary=None, login=None))
                 await self._server.query(statements.END_RECEIVER)
-            except QueryFailed:  # it still reads its log
+            except QueryFailed:  # it is still replaying WAL
                 await self._server.kill()
             else:
                 self._is_sealed, self._sealed_at = True, None
@@ -319,19 +320,19 @@ class Postgresql(ReplicatedType):
         self._misses_data = not (await self._folders.look(self._server.settings)).usable
         if not self._misses_data:
             await self._server.require_unused(self._server.settings)
-            # A stopped server receives no changes. Start it only if its position cannot be read otherwise.
+            # A stopped server receives no WAL. Start it only if its position cannot be read otherwise.
             self._sealed_at = await self._stopped_position()
             if self._sealed_at is None:
                 await self._start_standby()
 
     @override
     async def fits(self) -> bool:
-        """Return False if there is no complete copy, or if the followed primary cannot continue it."""
+        """Return False if the data are incomplete, or if the standby cannot catch up from its primary."""
         if not self._server.running:
             return (await self._folders.look(self._server.settings)).usable
         is_current = self._streams and self._logins.is_final(self._setting.current.login)
         if self._fits and self._followed is not None and not is_current:
-            await self._follow()  # the primary may have deleted what this replica needs, or the keys were replaced
+            await self._follow()  # the primary may have removed needed WAL, or the keys were rotated
         elif self._followed is not None and self._server.copies_slots and running_time_s() >= self._slots_due_s:
             self._slots_due_s = running_time_s() + SLOTS_S
             with contextlib.suppress(QueryFailed):
@@ -344,7 +345,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return the position of the newest entry in the log. A standby that has ended is started again."""
+        """Return the position of the newest WAL record. Restart a standby that has exited."""
         if not self._is_primary:
             await self._backups.watch()
         if not self._is_primary and await self._disk.is_leaving():
@@ -374,7 +375,7 @@ class Postgresql(ReplicatedType):
         return self._sealed_at
 
     async def _reason_to_stop(self) -> str:
-        """Return why the running standby must start again, or an empty text. Also let it use changed properties."""
+        """Return why the running standby must restart, or "". Also apply changed properties to it."""
         found = await self._folders.look(self._server.settings)
         if not found.usable:  # PostgreSQL itself notices missing data only after a minute
             return "somebody has promoted it" if found.has_diverged else "its data are missing"
@@ -415,7 +416,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def online(self) -> None:
-        """Make this replica the primary. Return when clients can log in."""
+        """Promote this replica. Return when clients can log in."""
         promotion = self.promotion
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
@@ -434,7 +435,7 @@ class Postgresql(ReplicatedType):
             raise ResourceFailed(f"this replica did not become primary: {problem}") from problem
 
     async def _sealed_generation(self) -> int:
-        """Return the generation of the newest change that this standby has."""
+        """Seal this standby, and return the generation of its newest change."""
         await self.seal()
         position = await self.position()
         if position is None:
@@ -461,7 +462,7 @@ class Postgresql(ReplicatedType):
         return control.generation
 
     async def _promote(self, generation: int, former: int) -> int:
-        """Promote the server, which acknowledges nothing yet. Return the end of a change of the new generation."""
+        """Promote the server, with commits still blocked. Return the LSN after a change of the new generation."""
         self._is_primary, self._stands_by, self._followed, self._primary_problem = True, False, None, ""
         self._history = HistoryArchive(self.context, self._server, generation)
         if former > generation:
@@ -475,12 +476,12 @@ class Postgresql(ReplicatedType):
         await self._setting.load_credentials()
         await self._backups.before_promotion()
         role = self._logins.begin_as_primary(generation)
-        self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions together with its replicas
+        self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions among its standbys
         return await self._setting.hold_back(statements.END_READERS, statements.promote(generation), *role, closes=True)
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
-        """Change who must have each change."""
+        """Change the synchronous standbys."""
         try:
             await self._setting.check()
             await self._members.use(members, copies)
@@ -493,7 +494,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the replicas without a backlog. Also do what the primary must do every second."""
+        """Return the standbys that have caught up. Also run the primary's housekeeping, which is due every second."""
         assert self.promotion is not None
         try:
             followers = await self._members.followers()
@@ -511,13 +512,13 @@ class Postgresql(ReplicatedType):
         ):
             try:
                 problems.append(await work() or "")
-            except (QueryFailed, ResourceFailed) as problem:  # the replicas still count
+            except (QueryFailed, ResourceFailed) as problem:  # the standbys are still in sync
                 problems.append(f"{harm}: {problem}")
         self._primary_problem = "; ".join(filter(None, (*problems, self._changes.problem, self._changes.start_fault)))
         return {node: (self.promotion.generation, place) for node, place in followers.items()}
 
     async def _renew_logins(self) -> str:
-        """Return what people must know about the logins to this primary."""
+        """Renew the credentials. Return any problem with the replication logins, or ""."""
         await self._setting.load_credentials()
         problem = await self._logins.problem()
         await self._logins.step_as_primary()
@@ -525,7 +526,7 @@ class Postgresql(ReplicatedType):
 
     @override
     def details(self) -> ReplicaDetails:
-        """Return the lags that a primary has measured, or the progress of a standby, and what waits for a restart."""
+        """Return the lags that a primary has measured or the progress of a standby, and what is pending a restart."""
         raised = (name for name in self._server.raised_limits if name not in self._changes.pending)
         pending = (*raised, *self._changes.pending) if self._server.running else ()
         details = ReplicaDetails(pending=pending, backups=self._backups.times, backup_problem=self._backups.problem)
@@ -533,14 +534,14 @@ class Postgresql(ReplicatedType):
             return replace(details, lags=self._members.lags.of)
         follows = self._stands_by and self._followed is not None and self._fits
         stall = self._stall.reason(self._copies.silence, running_time_s()) if follows else ""
-        if self._copies.progress and not self._stands_by:  # a copy waits for the primary, too
+        if self._copies.progress and not self._stands_by:  # a rebuild waits for the primary too
             stall = self._copies.silence
         fault = self._changes.start_fault
         return replace(details, stall=stall, progress=self._copies.progress, start_fault=fault)
 
     @override
     def problem(self) -> str:
-        """Return why a standby does not answer or follow, or what endangers the commits of a primary."""
+        """Return why a standby does not respond or follow, or what endangers a primary's commits."""
         if self._is_primary:
             return self._members.problem or self._primary_problem
         if not self._stands_by:
@@ -548,14 +549,14 @@ class Postgresql(ReplicatedType):
         is_refused = self._followed is not None and not self._streams
         refusal = self._copies.refusal if is_refused else ""
         changes = self._changes.problem or self._changes.start_fault
-        slots = "" if self.details().stall else self._slot_problem  # a stall also keeps the slots from being copied
+        slots = "" if self.details().stall else self._slot_problem  # a stall also blocks slot synchronization
         return self._log.refusal or self._start_problem or refusal or changes or slots
 
     @override
     async def offline(self) -> None:
-        """Stop the server. A primary ends only after the replicas that follow it have received everything."""
+        """Stop the server. A primary exits only after its connected standbys have received all WAL."""
         if self._is_primary and self._server.running:
-            with contextlib.suppress(QueryFailed):  # it makes the stop shorter, while clients can still work
+            with contextlib.suppress(QueryFailed):  # shortens the shutdown while clients can still work
                 await wait_with_progress(self.context, "writing to the disk", self._server.query("CHECKPOINT"))
         self._is_primary, self._stands_by, self._sealed_at = False, False, None
         self._disk_check.stop()
@@ -575,7 +576,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if the server accepts new clients, and its disks work and have room."""
+        """Return True if the server accepts new connections, and its disks work and have free space."""
         accepts = (
             self._server.running and not self._disk_check.fault() and await self._server.accepts_clients(QUICK_LIMIT_S)
         )
@@ -583,7 +584,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server accepts new clients, and answers questions. `FullDisk` judges a full disk."""
+        """Return True if the server accepts new connections and answers queries. `FullDisk` handles a full disk."""
         if not self._server.running:
             await self._report_end()
             return False
@@ -591,7 +592,7 @@ class Postgresql(ReplicatedType):
             await self._check_server()
         except ResourceFailed:
             if crash := await find_crash(self._folders.run, Path(self._server.settings.data_folder)):
-                self.context.report_failure(*crash)  # the server is about to end
+                self.context.report_failure(*crash)  # the server is about to exit
             raise
         return True
 
@@ -622,6 +623,6 @@ class Postgresql(ReplicatedType):
             self.context.log("the standby has ended, and will be started again", level="warning")
 
     async def _renew_settings(self) -> Settings:
-        """Read the properties again. The server is stopped."""
+        """Re-read the properties. The server must be stopped."""
         self._server.settings, self._misses_data = await self._changes.before_start(self.read_settings(Settings)), False
         return self._server.settings

@@ -1,7 +1,7 @@
-"""Runs one PostgreSQL server, and the programs that belong to it, in one sandbox.
+"""Runs one PostgreSQL server and its utilities in one sandbox.
 
-PostgreSQL writes its process id into the data folder, and does not start if another process has this id. After a crash,
-that can be any process. So the file is removed first, but only if no server works in the folder (decision 0298).
+PostgreSQL writes its PID to `postmaster.pid`, and does not start if another process has that PID. After a crash, any
+process may have it. So the file is removed first, but only if no server is using the directory (decision 0298).
 """
 
 from __future__ import annotations
@@ -36,17 +36,17 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFai
 CALL_LIMIT_MS: Final = 20_000
 QUERY_LIMIT_S: Final = 20.0
 START_INTERVAL_S: Final = 0.005
-"""The time between two attempts to reach a server that starts."""
+"""The initial interval between attempts to connect to a starting server."""
 LONGEST_INTERVAL_S: Final = 0.5
 KILL_LIMIT_S: Final = 10.0
-"""How long killed processes may take to end. After that, they are taken to wait for a disk."""
+"""How long killed processes may take to exit. After that, they are assumed to be blocked on a disk."""
 FIRST_WITH_SLOT_COPIES: Final = "17"
 
 STANDBY_MARK: Final = "quorate.standby"
-"""A file in the data folder of a standby. The type removes it before a promotion, and PostgreSQL removes only its own
-file `standby.signal`. So the mark alone says that the data have changes that no primary of the cluster has made."""
+"""A marker file in a standby's data directory. The type removes it before a promotion, while PostgreSQL removes only
+`standby.signal`. So the marker on its own means that the data have changes that no primary of the cluster made."""
 USUAL_SOCKETS: Final = "/run/postgresql"
-"""The folder in which psql and other programs look for the socket, on Debian and on RHEL."""
+"""The directory in which psql and other clients look for the socket, on Debian and on RHEL."""
 LOCK_VERSION: Final = read_script(__file__, "lock-version")
 REMOVE_OLD_LOCK: Final = read_script(__file__, "remove-old-lock")
 START: Final = read_script(
@@ -55,10 +55,10 @@ START: Final = read_script(
 STOP: Final = read_script(__file__, "stop")
 END_SILENT_CLIENTS: Final = read_script(__file__, "end-silent-clients")
 SILENT_CLIENTS_S: Final = 0.5
-"""How long a stop waits for such clients."""
+"""How long a stop waits for clients that have connected but sent nothing."""
 END_ARCHIVER: Final = read_script(__file__, "end-archiver")
 ARCHIVER_S: Final = 2.0
-"""How long a stop waits for the archiver, after the last checkpoint."""
+"""How long a stop waits for the archiver after the shutdown checkpoint."""
 JOIN_AUTHORITIES: Final = read_script(__file__, "join-authorities")
 READ_SETTINGS: Final = read_script(__file__, "read-settings")
 DROPPED: Final = (
@@ -69,27 +69,27 @@ DROPPED: Final = (
     "specified neither primary_conninfo",
     "will regularly poll the pg_wal",
 )
-"""Messages of the server that only repeat what the resource does with it, several times a second."""
+"""Server messages that are not logged. They only echo the resource's own actions, several times a second."""
 START_MESSAGES: Final = f"{SOCKET_FOLDER}/start.log"
-"""The file with a copy of the messages of the server until it is ready."""
+"""The file that gets a copy of the server's messages until it is ready."""
 CRASH_MESSAGE: Final = f"{SOCKET_FOLDER}/crash.log"
-"""The file with the first message since the start that a signal has killed a process."""
+"""The file that gets the first message, since the start, about a process killed by a signal."""
 _CRASH: Final = r"/LOG: .*\(PID [0-9]+\) was terminated by signal/"
 OOM_SCORE_ADJ: Final = -900
-"""Protects the main process, as the units of the distributions do. Its children return to 0 by themselves."""
+"""Protects the postmaster from the OOM killer, as the distributions' units do. Its children reset it to 0."""
 
 TELLS_TIMELINE: Final = "replication=database"
-"""The kind of session that can tell the timeline of a standby."""
+"""The kind of connection on which a standby can report its timeline."""
 SSL_REQUEST: Final = struct.pack("!ii", 8, 80_877_103)
-"""The question of a client if the server can encrypt. A new process answers it before it reads anything from a disk."""
+"""The SSLRequest message. A new backend responds to it before it reads anything from disk."""
 _LAST_MESSAGE: Final = re.compile(r"\b(FATAL|PANIC): +(?!the database system is )")
-"""Matches a message with which a process ends, but not one that only refuses a client."""
+"""Matches a message with which a process exits, but not one that only rejects a client."""
 _WRONG_SETTING: Final = re.compile(r"\bLOG: .*(parameter|syntax error)")
 _ADDITION: Final = re.compile(r"\b(DETAIL|HINT): ")
 
 
 class Server:
-    """One PostgreSQL server, which runs or not. `on_end` is called if it ends by itself."""
+    """One PostgreSQL server, running or stopped. `on_end` is called if it exits unexpectedly."""
 
     def __init__(
         self,
@@ -100,24 +100,24 @@ class Server:
         programs: Callable[[], Path],
         version: Callable[[], str],
     ) -> None:
-        """`folder` has the configuration files, and the folder with the socket of the server.
+        """`folder` holds the configuration files and the socket directory.
 
-        `programs` returns the folder with the programs that can use the data, and `version` their major version.
+        `programs` returns the bindir for the data, and `version` their major version.
         """
         self._programs, self._version = programs, version
         self.settings = settings
         """The properties with which the server runs."""
         self.raised_limits: Mapping[str, int] = {}
-        """The settings that are higher than configured, because the server needed that to start as standby."""
+        """The settings that were raised above their configured values, so that the server could start as a standby."""
         self.start_result: Literal["", "answered", "ended"] = ""
-        """What has happened first after the last start: the server has answered, or it has ended by itself."""
+        """What happened first after the last start: the server responded, or it exited."""
         self._limits: Mapping[str, int] = {}
         self._context = context
         self._folder = folder
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
         self._killed: asyncio.Task[None] | None = None
-        """Waits for the end of the processes that were killed last."""
+        """The task that waits for the most recently killed processes to exit."""
         self._killed_s = 0.0
         self._ports = ServerPorts()
         self._start_fault = ""
@@ -132,21 +132,21 @@ class Server:
 
     @property
     def program(self) -> str:
-        """Return the path of the server's program."""
+        """Return the path of the `postgres` binary."""
         return str(self._programs() / "postgres")
 
     @property
     def copies_slots(self) -> bool:
-        """Return True if the replicas copy the logical slots of their primary."""
+        """Return True if standbys synchronize the logical slots of their primary."""
         return self.settings.logical_replication and self._version() >= FIRST_WITH_SLOT_COPIES
 
     async def start(self, *, standby: bool) -> None:
-        """Start the server, and return at once. With `standby`, it changes nothing until it is promoted."""
+        """Start the server, and return immediately. With `standby`, it stays in recovery until it is promoted."""
         await self.kill()
         self._ports, self._start_fault = ports_of(self.settings), ""
         try:
             await self._ports.require_free()
-        finally:  # if a server with our data has the port, that error counts: it is no reason for a failover
+        finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
             await self.remove_old_lock()
         self._limits, self.raised_limits = await self._standby_limits() if standby else ({}, {})
         await self.join_authorities()
@@ -176,14 +176,15 @@ class Server:
             self._context.log(end.text)
 
     async def require_unused(self, settings: Settings, folder: str = "") -> None:
-        """Raise CannotComeOnlineHere if any server runs in the data folder, or in `folder`. This one is stopped."""
+        """Raise CannotComeOnlineHere if any server uses the data directory, or `folder`. This one must be stopped."""
         await self._require_killed()
         await require_no_server(ServerKey("postgresql", folder or settings.data_folder, settings.user))
 
     async def remove_old_lock(self) -> None:
-        """Remove the lock file of a server that has crashed. Raise CannotComeOnlineHere if a server runs.
+        """Remove the stale lock file of a crashed server. Raise CannotComeOnlineHere if a server is running.
 
-        A server enters its folder before it writes the file. So the search finds the author of an older file.
+        A server changes into its directory before it writes the file. So a search after reading the file finds its
+        owner.
         """
         folder = self.settings.data_folder
         lock = await self.run(*shell_command(LOCK_VERSION, folder))
@@ -192,12 +193,15 @@ class Server:
             await self.run(*shell_command(REMOVE_OLD_LOCK, folder, lock.output.strip()))
 
     async def listening_fault(self) -> str:
-        """Return at which address the server does not listen, or an empty text. PostgreSQL is content with one."""
+        """Report an address on which the server does not listen, or return "".
+
+        PostgreSQL starts if it can bind any one.
+        """
         fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
         return fault and f"PostgreSQL {fault}"
 
     async def join_authorities(self) -> None:
-        """Add the administrator's authorities for clients, if any, to those of the resource. Raise ResourceFailed."""
+        """Merge the administrator's client CAs, if any, with the resource's. Raise ResourceFailed."""
         if given := files_of_administrator(self.settings).get("ssl_ca_file"):
             files = (str(self._folder / AUTHORITIES), given, str(self._folder / ALL_AUTHORITIES))
             end = await self.run(*shell_command(JOIN_AUTHORITIES, self.settings.data_folder, *files))
@@ -205,18 +209,18 @@ class Server:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {end.text}")
 
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
-        """Return all limits with which a standby can apply its log, and those that are higher than configured."""
+        """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
         needed = (await self.control_data()).limits
         words = (self.program, self.settings.data_folder, str(self._folder / MAIN), *LIMITS)
         end = await self.run(*shell_command(READ_SETTINGS, *words))
         if end.exit_code != 0:
-            return needed, {}  # the configuration is wrong, and the start will say why
+            return needed, {}  # the configuration is invalid, and the start will report why
         configured = dict(zip(LIMITS, map(int, end.output.split()), strict=True))
         raised = {name: value for name, value in needed.items() if value > configured[name]}
         return configured | raised, raised
 
     async def needs_higher_limits(self) -> bool:
-        """Return True if a standby has paused, because its log needs higher limits. The next start uses them."""
+        """Return True if a standby has paused because its WAL needs higher limits. The next start uses them."""
         try:
             if not await self.query(IS_PAUSED):
                 return False
@@ -226,7 +230,7 @@ class Server:
         return any(needed[name] > value for name, value in self._limits.items())
 
     async def wait_until_ready(self) -> None:
-        """Wait until the server answers. Raise ResourceFailed if it ends instead."""
+        """Wait until the server answers queries. Raise ResourceFailed if it exits instead."""
         interval_s = START_INTERVAL_S
         while True:
             try:
@@ -241,20 +245,20 @@ class Server:
                 return
 
     async def why_not_started(self) -> str:
-        """Return the reason that the ended server gave during its start, or where its messages are."""
+        """Return the error with which the server exited during startup, or a pointer to the cluster log."""
         end = await self.run("/usr/bin/tail", "--lines", "100", str(self._folder / START_MESSAGES))
         await self.kill()
         return self._start_fault or _reason_in(end.output) or "its messages are in the cluster log"
 
     async def misses_log(self) -> bool:
-        """Return True if a standby that is not ready asks again and again for WAL that its primary has removed."""
+        """Return True if a starting standby keeps requesting WAL that its primary has removed."""
         end = await self.run("/usr/bin/tail", "--lines", "40", str(self._folder / START_MESSAGES))
-        return end.output.count("has already been removed") >= 10  # some refusals are normal at a new timeline
+        return end.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
 
     async def query(self, *statements: str, kind: str = "", limit_s: float = QUERY_LIMIT_S) -> list[Row]:
-        """Execute statements, and return the rows of all of them. Raise QueryFailed.
+        """Execute statements, and return all their rows. Raise QueryFailed.
 
-        The connection lasts until the server ends. There is one for each `kind`, such as TELLS_TIMELINE.
+        The connection stays open until the server exits. There is one for each `kind`, such as `TELLS_TIMELINE`.
         """
         rows = list[Row]()
         try:
@@ -267,7 +271,7 @@ class Server:
         return rows
 
     async def accepts_clients(self, limit_s: float) -> bool:
-        """Return True if the main process of the server answers a new client in time."""
+        """Return True if the postmaster responds to a new connection in time."""
         return await accepts_clients(self._socket, self.settings.user, limit_s)
 
     @property
@@ -275,7 +279,7 @@ class Server:
         return f"{self._folder}/{SOCKET_FOLDER}/.s.PGSQL.{self.settings.port}"
 
     async def session(self, kind: str = "") -> Session:
-        """Return the lasting connection of this kind. Raise QueryFailed."""
+        """Return the persistent connection of this kind. Raise QueryFailed."""
         session = self._sessions.get(kind)
         if session is None or not session.is_open:
             source = f"{local_connection(self.settings, str(self._folder))} {kind}"
@@ -286,7 +290,7 @@ class Server:
         return session
 
     async def _open_session(self, source: str) -> Session:
-        """Connect to this server. After `pg_ctl restart`, another one has the same socket."""
+        """Connect to this server. After `pg_ctl restart`, a different server has the same socket."""
         if not self._runs:
             raise QueryFailed("the server does not run")
         with contextlib.ExitStack() as unless_returned:
@@ -299,7 +303,7 @@ class Server:
         return session
 
     def disconnect(self, *kinds: str) -> None:
-        """Close the lasting connections of these kinds."""
+        """Close the persistent connections of these kinds."""
         for kind in kinds:
             if (session := self._sessions.pop(kind, None)) is not None:
                 session.close()
@@ -311,7 +315,7 @@ class Server:
         environment: Mapping[str, str] | None = None,
         limit_ms: int = CALL_LIMIT_MS,
     ) -> CallEnd:
-        """Run a program of PostgreSQL, or the one at an absolute path, until it ends."""
+        """Run a PostgreSQL utility, or a program at an absolute path, and wait for it to exit."""
         words = (str(self._programs() / program), *arguments)
         variables = {"LC_ALL": "C", **(environment or {})}
         return await self._call(
@@ -319,16 +323,16 @@ class Server:
         )
 
     async def control_data(self) -> ControlData:
-        """Return what the server has written about itself."""
+        """Run pg_controldata, and return its parsed output."""
         end = await self.run("pg_controldata", self.settings.data_folder)
         if end.exit_code != 0:
             raise ResourceFailed(f"the state of the database cannot be read: {end.text}")
         return read_control_data(end.output)
 
     async def stop(self) -> bool:
-        """Stop the server cleanly. Return False if it did not end within its limit, and was killed.
+        """Stop the server cleanly. Return False if it timed out and was killed.
 
-        The signal must reach only the first process of the server. The others still send the last changes to replicas.
+        Only the postmaster may get the signal. The other processes still send the last WAL to the standbys.
         """
         if not self._runs:
             return True
@@ -367,10 +371,10 @@ class Server:
                         waited_s += SILENT_CLIENTS_S
 
     async def kill(self) -> None:
-        """Kill the server, and all programs that were started here.
+        """Kill the server and all programs in its sandbox.
 
-        A process that waits for a disk cannot end, but it never runs again. The group may leave this node meanwhile,
-        because no other node uses this disk (decision 0248). Here, nothing starts before the process has ended.
+        A process that is blocked on a disk cannot exit, but it never runs again. The group may fail over meanwhile,
+        because no other node uses this disk (decision 0248). On this node, nothing starts until the process has exited.
         """
         self._runs = False
         self.disconnect(*self._sessions)
@@ -381,7 +385,7 @@ class Server:
         await self._wait_for_killed()
 
     async def _wait_for_killed(self) -> bool:
-        """Return True when all killed processes have ended, or False if that takes too long."""
+        """Wait for all killed processes to exit. Return False on timeout."""
         if self._killed is not None and not self._killed.done():
             await asyncio.wait({self._killed}, timeout=max(0.0, self._killed_s + KILL_LIMIT_S - running_time_s()))
         return self._killed is None or self._killed.done()
@@ -407,16 +411,16 @@ class Server:
 
 
 def ports_of(settings: Settings) -> ServerPorts:
-    """Return where the server must listen."""
+    """Return the addresses and port on which the server must listen."""
     hosts = [word.strip(' "') for entry in settings.listen_addresses for word in entry.split(",")]
     return ServerPorts((ALL_IPV4, ALL_IPV6) if "*" in hosts else hosts, settings.port)
 
 
 async def accepts_clients(socket_path: str, user: str, limit_s: float) -> bool:
-    """Return True if a server of `user` answers a new client in time.
+    """Return True if a server run by `user` responds to a new connection in time.
 
-    Only the main process is needed for that. So a server whose disk or whose sessions are busy answers, too. The user
-    can replace the socket by a link, so nothing is sent to a program of another user.
+    That needs only the postmaster, so a server with a busy disk or busy sessions responds too. The user can replace the
+    socket with a symlink, so nothing is sent to another user's process.
     """
     try:
         async with asyncio.timeout(limit_s):
@@ -434,7 +438,7 @@ async def accepts_clients(socket_path: str, user: str, limit_s: float) -> bool:
 
 
 def _reason_in(messages: str) -> str:
-    """Return the message with which the server gave up, with its details. Return "" if there is none."""
+    """Return the fatal message with which the server exited, including its details, or "" if there is none."""
     lines = messages.splitlines()
     ends = [number for number, line in enumerate(lines) if _LAST_MESSAGE.search(line)]
     if not ends:

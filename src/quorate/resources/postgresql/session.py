@@ -1,7 +1,7 @@
-"""Connections to PostgreSQL servers. They use libpq, the library of PostgreSQL, through psycopg.
+"""Asynchronous connections to PostgreSQL servers, using libpq through psycopg.
 
-Only the event loop waits for a server, so a server that hangs blocks nothing else. A connection whose question was
-interrupted is closed, because the answer could still arrive.
+All waiting happens in the event loop, so a hung server blocks nothing else. A connection whose query was interrupted is
+closed, because the result could still arrive.
 """
 
 from __future__ import annotations
@@ -14,36 +14,36 @@ if TYPE_CHECKING:
     from psycopg.pq.abc import PGconn, PGresult
 
 Row = tuple[str, ...]
-"""The values of one row. NULL is an empty text."""
+"""The values of one row. NULL is ""."""
 
 _REFUSAL: Final = re.compile(
     r"FATAL: (?!the database system is )|SSL error: (?!unexpected eof)|does not support SSL|channel binding|digest"
     r"|no password supplied|incorrect server signature"
 )
-"""Matches the error of a login that one of the two sides has refused, but not that of a server that starts or stops."""
+"""Matches the error for a login that either side rejected, but not that of a server that is starting or stopping."""
 
 
 class QueryFailed(Exception):
-    """The database has refused a question, or it cannot be reached. The text says why."""
+    """Raised if the server rejected a query or cannot be reached. The message says why."""
 
 
 class QueryRefused(QueryFailed):
-    """The server runs, but it refused the login or the query, or its identity is wrong. A retry rarely helps."""
+    """Raised if the server is running but rejected the login or query, or failed verification. A retry rarely helps."""
 
 
 class Session:
-    """One connection to a server. It answers one question after the other."""
+    """One connection to a server. It executes one query at a time."""
 
     def __init__(self, connection: PGconn) -> None:
         self.warnings = list[str]()
-        """The warnings of the server, the newest one last."""
+        """The server's warnings, newest last."""
         self._connection = connection
         connection.notice_handler = self._on_warning
 
     @classmethod
     async def open(cls, source: str) -> Session:
-        """Connect to the server that `source` describes in the form of libpq. Raise QueryFailed."""
-        # This takes 10 MB and 0.1 s. It needs libpq, which every node with PostgreSQL has.
+        """Connect to the server in the conninfo string `source`. Raise QueryFailed."""
+        # The import costs 10 MB and 0.1 s. It needs libpq, which every node with PostgreSQL has.
         from psycopg import pq
 
         session = cls(pq.PGconn.connect_start(source.encode()))
@@ -64,7 +64,7 @@ class Session:
 
     @property
     def is_open(self) -> bool:
-        """Return False if the connection was closed, or if the server has ended it."""
+        """Return False if either side has closed the connection."""
         from psycopg import pq
 
         return self._connection.status == pq.ConnStatus.OK
@@ -93,10 +93,10 @@ class Session:
         return rows
 
     async def ask_until_done(self, statement: str) -> list[Row]:
-        """Execute a statement, and again each time that the server cancels it. Raise QueryFailed.
+        """Execute a statement, and retry it whenever the server cancels it. Raise QueryFailed.
 
-        On a busy machine, a short `statement_timeout` can end any statement. PostgreSQL then sometimes names a "user
-        request" as the cause, so the cause is not looked at.
+        On a busy machine, a short `statement_timeout` can cancel any statement. PostgreSQL then sometimes reports a
+        "user request" as the cause, so the cause is ignored.
         """
         while True:
             try:
@@ -106,7 +106,7 @@ class Session:
                     raise
 
     def close(self) -> None:
-        """End the connection. This does not wait for the server."""
+        """Close the connection without waiting for the server."""
         self._connection.finish()
 
     async def _next_result(self) -> PGresult | None:
@@ -116,7 +116,7 @@ class Session:
         return self._connection.get_result()
 
     async def _wait(self, *, to_write: bool = False) -> None:
-        """Wait until the server has sent something, or until it accepts more."""
+        """Wait until the socket is readable, or, with `to_write`, writable."""
         loop, ready, socket = asyncio.get_running_loop(), asyncio.Event(), self._connection.socket
         add, remove = (loop.add_writer, loop.remove_writer) if to_write else (loop.add_reader, loop.remove_reader)
         add(socket, ready.set)

@@ -1,4 +1,4 @@
-"""Changes whom the replica follows, who must have each change, and if clients are admitted, while the server runs."""
+"""Changes a running server's primary, its synchronous standbys, and whether it admits clients."""
 
 from __future__ import annotations
 
@@ -49,29 +49,29 @@ REMOVE_SETTING: Final = read_script(__file__, "remove-setting")
 
 
 class LoadedSetting:
-    """The setting that the server uses, and the files with it."""
+    """Tracks the replication configuration that the server uses, and writes its files."""
 
     def __init__(self, context: Context, folders: Folders, server: Server, logins: Logins) -> None:
         self.current = ReplicationSetting()
         self.was_overridden = False
-        """True if `check` has found that the running server used another setting."""
+        """True if `check` has found that the running server used a different configuration."""
         self._context = context
         self._folders = folders
         self._server = server
         self._logins = logins
         self._loaded_logins: object = None
-        """The value of `_logins_in_files` at the last moment when the server has read its files."""
+        """The value of `_logins_in_files` when the server last reloaded its files."""
         self._written: dict[str, str] = {}
         self._is_loaded = False
 
     def is_used(self, setting: ReplicationSetting) -> bool:
-        """Return True if the server certainly uses this setting."""
+        """Return True if the server is known to use this configuration."""
         return self._is_loaded and replace(setting, number=self.current.number) == self.current
 
     async def write(self, primary: Replica | None = None, *, uses_prefix: bool = True, readers: bool = False) -> None:
-        """Write all files for the next start. The server will acknowledge nothing.
+        """Write all files for the next start, with commits blocked.
 
-        With `readers`, or if it follows a primary, it will admit clients. It must then start as standby.
+        With `readers`, or if it follows a primary, the server will admit clients. It must then start as a standby.
         """
         await self._logins.renew()
         login = self._logins.accepted if primary else None
@@ -83,12 +83,12 @@ class LoadedSetting:
             admits_clients=readers or primary is not None,
         )
         self._written = {}
-        self._is_loaded, self.was_overridden = True, False  # by the start that follows
+        self._is_loaded, self.was_overridden = True, False  # loaded by the start that follows
         await self._write_properties()
         self._loaded_logins = await self._logins_in_files()
 
     async def load_properties(self) -> None:
-        """Let the running server use changed properties. Raise QueryFailed and ResourceFailed."""
+        """Reload the running server with the changed properties. Raise QueryFailed or ResourceFailed."""
         await self._write_properties()
         await self.load(self.current)
 
@@ -100,7 +100,7 @@ class LoadedSetting:
         await self._write_changes({MAIN: main, USER_NAMES: user_names_file(settings)})
 
     async def load(self, setting: ReplicationSetting) -> None:
-        """Let the server use a setting. Raise QueryFailed, and ResourceFailed if the server does not load its files."""
+        """Make the server use a configuration. Raise QueryFailed, or ResourceFailed if it does not reload."""
         self.current, self._is_loaded = replace(setting, number=self.current.number + 1), False
         await self._write_changes()
         await self._remove_overrides()
@@ -116,7 +116,10 @@ class LoadedSetting:
         self._is_loaded = True
 
     async def check(self) -> None:
-        """Undo ALTER SYSTEM for the settings of the cluster, and note if the server uses others. Raise QueryFailed."""
+        """Undo ALTER SYSTEM for cluster-managed settings, and record if the server uses other values.
+
+        Raise QueryFailed.
+        """
         await self._remove_overrides()
         if self._is_loaded and await self._server.query(LOADED) != [self._values()]:
             self._is_loaded, self.was_overridden = False, True
@@ -126,19 +129,19 @@ class LoadedSetting:
             self._context.log(f"undoing ALTER SYSTEM SET {name}, because the cluster decides about it", level="warning")
             try:
                 await self._server.query(f"ALTER SYSTEM RESET {name}")
-            except QueryRefused:  # ALTER SYSTEM is turned off, so somebody has edited its file
+            except QueryRefused:  # ALTER SYSTEM is disabled, so its file was edited by hand
                 await self._server.run(*shell_command(REMOVE_SETTING, self._server.settings.data_folder, name))
 
     def _values(self) -> tuple[str, ...]:
         return replication_values(self.current, self._server.settings, str(self._folders.run), self._context.node)
 
     async def write_credentials(self) -> None:
-        """Write the present credentials for the next login to the primary. A sealed replica still gets none."""
+        """Write the current credentials for the next login to the primary. A sealed replica still gets none."""
         await self._logins.renew()
         await self._write_changes()
 
     async def load_credentials(self) -> None:
-        """Let the server use renewed credentials, and end the sessions of former ones. Raise QueryFailed."""
+        """Reload renewed credentials, and terminate the sessions that use previous ones. Raise QueryFailed."""
         await self._logins.former.look()
         await self.write_credentials()
         if not self._logins.former.password:
@@ -157,11 +160,10 @@ class LoadedSetting:
         return self._logins.credentials, self._logins.demanded, changed_ns
 
     async def hold_back(self, *statements: str, closes: bool = False) -> int:
-        """Let no commit be acknowledged from now on, and return the end of the log at this moment.
+        """Block the acknowledgment of all commits from now on, and return the current end of the WAL.
 
-        `statements` are executed before that is proved. With `closes`, no client is admitted any more.
-
-        Raise QueryFailed and ResourceFailed.
+        `statements` are executed before the block is verified. With `closes`, also stop admitting clients. Raise
+        QueryFailed or ResourceFailed.
         """
         nobody = replace(
             self.current, acknowledged_by=NOBODY, admits_clients=self.current.admits_clients and not closes
@@ -174,7 +176,7 @@ class LoadedSetting:
         return int(end)
 
     async def _see_a_commit_wait(self) -> None:
-        """Write small changes until one of them waits for other nodes."""
+        """Commit small changes until one of them waits for a synchronous standby."""
         session = await self._server.session()
         try:
             async with asyncio.timeout(LIMIT_S):
@@ -186,7 +188,7 @@ class LoadedSetting:
         except TimeoutError:
             raise ResourceFailed("PostgreSQL acknowledges changes, although no other node has them") from None
         except BaseException:
-            session.close()  # it would still wait for others
+            session.close()  # its commits would still wait for standbys
             raise
 
     async def _write_changes(self, more: Mapping[str, str] | None = None) -> None:

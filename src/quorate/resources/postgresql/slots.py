@@ -1,8 +1,8 @@
-"""Keeps the slots of logical replication through a failover, and keeps forgotten slots from filling a disk.
+"""Preserves logical replication slots across a failover, and keeps stale slots from filling a disk.
 
-From version 17, a replica copies the slots that have the option `failover`. For that, it needs a slot of its own on the
-primary. The primary sends a change to a subscriber only when the slots of all members have it, so no subscriber is ever
-ahead of the next primary.
+From version 17, a standby synchronizes the slots that have the option `failover`. For that, it needs its own physical
+slot on the primary. The primary sends a change to a subscriber only once the slots of all synchronous standbys have it,
+so no subscriber is ever ahead of the next primary.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import Context
 
 UNUSED_S: Final = 30.0
-"""The primary drops the slot of a replica that has not used it for so long. It would keep VACUUM from its work."""
+"""The primary drops a standby's slot after it has been inactive for this long, because it would hold back VACUUM."""
 
 _SLOTS: Final = "pg_replication_slots AS slot, to_jsonb(slot) AS newer"
 """`newer` also has the columns that older versions lack."""
 ON_PRIMARY: Final = f"""SELECT slot_name, active, slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
 wal_status = 'lost', pg_current_wal_lsn() - restart_lsn, safe_wal_size FROM {_SLOTS}
 WHERE NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1"""  # noqa: S608 - all words are our own
-"""A subscription makes the slots pg_…_sync_… only while it copies a table."""
+"""A subscription creates the slots pg_…_sync_… only while it copies a table."""
 FAILOVER_SLOTS: Final = f"""SELECT slot_name FROM {_SLOTS}
 WHERE newer->>'failover' = 'true' AND NOT temporary AND newer->>'invalidation_reason' IS NULL"""  # noqa: S608 - our own
 DROP_LEFT_OVER: Final = f"""SELECT slot_name, pg_drop_replication_slot(slot_name) FROM {_SLOTS}
@@ -31,7 +31,7 @@ WHERE NOT active AND newer->>'synced' IS DISTINCT FROM 'true'"""  # noqa: S608 -
 
 
 def create_slot(name: str) -> str:
-    """Return the statement with which a replica gets its slot on the primary. It returns no row."""
+    """Return the statement that creates a standby's physical slot on the primary. It returns no row."""
     return f"""DO $$ BEGIN
 IF NOT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '{name}') THEN
     PERFORM pg_create_physical_replication_slot('{name}', true);
@@ -39,14 +39,14 @@ END IF; END $$"""
 
 
 class Slots:
-    """The slots of one server. All functions raise QueryFailed."""
+    """The replication slots of one server. All methods raise QueryFailed."""
 
     def __init__(self, context: Context, server: Server) -> None:
         self._context, self._server = context, server
         self._unused_since_s: dict[str, float] = {}
 
     async def step_as_primary(self) -> str:
-        """Drop the slots of absent replicas. Return what people must know about their own slots, or an empty text."""
+        """Drop the slots of absent standbys. Return any problems with user-created slots, or ""."""
         now_s, problems, local = running_time_s(), list[str](), list[str]()
         former, self._unused_since_s = self._unused_since_s, {}
         for name, is_active, is_local, is_lost, held, room in await self._server.query(ON_PRIMARY):
@@ -71,13 +71,13 @@ class Slots:
         return "; ".join(problems)
 
     async def drop_left_over(self) -> None:
-        """Drop the slots of a standby that nobody uses. Those from its time as primary would hold its log for ever."""
+        """Drop a standby's unused slots. Those from its time as primary would retain its WAL forever."""
         for name, _ in await self._server.query(DROP_LEFT_OVER):
             if not name.startswith(SLOT_PREFIX):
                 self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")
 
     async def missing_copies(self, of_primary: list[str]) -> str:
-        """Return which of the primary's slots this standby would not have as primary, in words. Empty if it has all."""
+        """Return a message naming the primary's slots that this standby lacks, or "" if it has all."""
         names = sorted(set(of_primary) - {name for (name,) in await self._server.query(FAILOVER_SLOTS)})
         if not names:
             return ""

@@ -1,4 +1,4 @@
-"""The statements with which the resource controls its database."""
+"""The SQL statements with which the resource controls its database."""
 
 from __future__ import annotations
 
@@ -8,35 +8,34 @@ from quorate.resources.postgresql.configuration import CHANGING, COPY_SESSION, R
 from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 
 HELD_BACK: Final = "canceling wait for synchronous replication"
-"""A part of the warning that proves that a commit has waited for other nodes."""
+"""Part of the warning that proves that a commit has waited for a synchronous standby."""
 
 
 NO_TRANSACTION_LIMIT: Final = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'"
-"""Versions before 17 refuse a connection with this setting, so it is not among the settings of every session."""
+"""Versions before 17 reject a connection that sets this, so it is not among the session settings."""
 
 RELOAD: Final = "SELECT pg_reload_conf()"
 LOADED: Final = "SELECT " + ", ".join(f"current_setting('{name}')" for name in CHANGING)
-"""Return the setting that this session sees.
+"""The query for the replication settings that this session sees.
 
-Each session reads the files again when the main process of the server tells it to. So when a session sees a new
-setting, the main process has it, too, and passes it on to all later sessions.
-"""
+Each session reloads the files when the postmaster signals it. So once a session sees a new setting, the postmaster
+has it too, and passes it on to all later sessions."""
 
 
 IS_PRIMARY: Final = "SELECT WHERE NOT pg_is_in_recovery()"
 PENDING: Final = "SELECT name FROM pg_settings WHERE pending_restart"
-"""Return the changed settings that only a restart brings into force."""
+"""The query for the changed settings that need a restart."""
 TABLESPACES: Final = "SELECT place FROM pg_tablespace, pg_tablespace_location(oid) AS place WHERE place LIKE '/%'"
 COPY_PROGRESS: Final = """SELECT backup_streamed, backup_total FROM pg_stat_progress_basebackup
 JOIN pg_stat_activity USING (pid) WHERE client_addr = inet_client_addr() AND backup_total > 0"""
-"""Return how many bytes the primary has sent to the node that asks, and how many it expects to send."""
+"""The query for the bytes of a base backup that the primary has sent to the calling node, and the expected total."""
 
 IS_PAUSED: Final = "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END"
-"""Return a row if a standby has stopped to apply its log."""
+"""Returns a row if WAL replay is paused on a standby."""
 
 
 def promote(generation: int) -> str:
-    """Return the statement that makes a standby primary. It fails if the timeline has not the expected number."""
+    """Return the statement that promotes a standby. It fails if the new timeline is not `generation`."""
     return f"""DO $$ BEGIN
 IF pg_is_in_recovery() THEN PERFORM pg_promote(false); END IF;
 WHILE pg_is_in_recovery() LOOP PERFORM pg_sleep(0.002); END LOOP;
@@ -49,7 +48,7 @@ AWAIT_PROMOTION: Final = """DO $$ BEGIN FOR attempt IN 1..100 LOOP
 EXIT WHEN NOT pg_is_in_recovery();
 PERFORM pg_sleep(0.003);
 END LOOP; END $$"""
-"""Wait up to 0.3 s until the server has become primary."""
+"""Waits up to 0.3 s for the server to be promoted."""
 
 END_READERS: Final = f"""DO $$ BEGIN
 FOR attempt IN 1..1000 LOOP
@@ -62,7 +61,7 @@ FOR attempt IN 1..1000 LOOP
 END LOOP;
 RAISE 'sessions of clients do not end';
 END $$"""
-"""End the sessions of clients that read from this replica. They would become sessions of the new primary."""
+"""Terminates the sessions of read-only clients, which would otherwise become sessions of the new primary."""
 
 _RELEASE_REPLAY: Final = """PERFORM pg_stat_clear_snapshot();
 PERFORM pg_wal_replay_resume() WHERE pg_is_in_recovery();
@@ -70,7 +69,7 @@ PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'cl
 AND pid <> pg_backend_pid() AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
     AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%'));"""
 RELEASE_REPLAY: Final = f"DO $$ BEGIN {_RELEASE_REPLAY} END $$"
-"""Let a standby apply the rest of its log: end a pause, and end all readers if it waits for one of them."""
+"""Lets a standby replay the rest of its WAL: resumes replay, and terminates all clients if one of them blocks it."""
 
 END_RECEIVER: Final = f"""DO $$ BEGIN
 FOR attempt IN 1..1000 LOOP
@@ -80,13 +79,13 @@ FOR attempt IN 1..1000 LOOP
 END LOOP;
 RAISE 'the replica still receives changes';
 END $$"""
-"""Wait until a standby receives nothing. It stops receiving only when it has applied its log."""
+"""Waits until a standby's WAL receiver has exited. It exits only once the WAL has been replayed."""
 
 
 def prepare_role(generation: int) -> str:
-    """Return the statement that lets the replicas log in, copy the data and read what they need to know.
+    """Return the statement that creates the replication role, with the privileges to copy data and read WAL state.
 
-    It must not wait for the replicas.
+    It must not wait for the standbys.
     """
     return f"""DO $$ BEGIN
 IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{ROLE}') THEN
@@ -108,9 +107,9 @@ PASSWORD_CHECK: Final = f"SELECT rolpassword FROM pg_authid WHERE rolname = '{RO
 
 
 def set_password(password_check: str) -> tuple[str, str]:
-    """Return statements that give the role of the replicas a password, or none if `password_check` is empty.
+    """Return statements that set the replication role's password, or remove it if `password_check` is empty.
 
-    `password_check` goes through a variable, so it does not appear in statistics.
+    `password_check` is passed through a variable, so that it does not appear in statistics.
     """
     variable = f"SELECT set_config('quorate.password_check', '{password_check}', false)"
     statement = f"""DO $$ DECLARE wanted text := nullif(current_setting('quorate.password_check'), ''); BEGIN
@@ -124,13 +123,13 @@ WHERE usename = '{ROLE}' AND client_addr IS NOT NULL"""
 
 WITHOUT_CERTIFICATE: Final = f"""SELECT DISTINCT host(client_addr) FROM {_SESSIONS_OF_REPLICAS}
 AND issuer_dn IS NULL ORDER BY 1"""  # noqa: S608 - all words are our own
-"""Return the addresses of the replicas that are connected without a certificate."""
+"""The query for the addresses of the standbys that are connected without a certificate."""
 
 
 def end_untrusted_replicas(issuers: tuple[str, ...]) -> str:
-    """Return the statement that ends the sessions of replicas whose certificate none of these authorities has signed.
+    """Return the statement that terminates standby sessions whose certificate is not signed by one of these CAs.
 
-    PostgreSQL checks a certificate only at the login. So an evicted node would go on receiving all changes.
+    PostgreSQL checks a certificate only at login, so an evicted node would keep receiving all WAL.
     """
     names = _names(tuple(f"/CN={issuer}" for issuer in issuers))
     return f"""SELECT host(client_addr), pg_terminate_backend(pid) FROM {_SESSIONS_OF_REPLICAS}
@@ -140,22 +139,21 @@ AND coalesce(issuer_dn, '') NOT IN ({names})"""  # noqa: S608 - the names are qu
 END_FALSE_STANDBYS: Final = f"""SELECT usename, coalesce(host(client_addr), 'this node'),
 coalesce(greatest(flush_lsn, replay_lsn) - '0/0', 0), pg_terminate_backend(pid, 1000)
 FROM pg_stat_replication WHERE sync_priority > 0 AND usename IS DISTINCT FROM '{ROLE}'"""  # noqa: S608 - our own words
-"""End the sessions of other users that count for commits. Return the user, the address and the confirmed place of each.
+"""Terminates other users' sessions that count as synchronous standbys. Returns each user, address and confirmed LSN.
 
-Every user with the right REPLICATION can take the name of a replica, and `pg_hba.conf` cannot tell it from a client.
-"""
+Any user with the REPLICATION privilege can take a standby's name, and `pg_hba.conf` cannot tell it from a client."""
 
 
 def note_archived(timeline: int) -> str:
-    """Return the statement that stores in the database which history files need no archiving any more."""
+    """Return the statement that records in the database up to which timeline the history files are archived."""
     return f"COMMENT ON ROLE {ROLE} IS 'Used by Quorate. History files are archived up to timeline {timeline}'"
 
 
 def archiver(history_file: str) -> str:
-    """Return the question for the state of the archiver. There is no row if archiving is off.
+    """Return the query for the archiver's state. It returns no row if archiving is off.
 
-    The row has the timeline of `note_archived`, the numbers of successes and failures, the file that failed last, the
-    marks of all history files, and the text of this one.
+    The row has the timeline from `note_archived`, the success and failure counts, the last failed file, the status
+    files of all history files, and the contents of `history_file`.
     """
     return f"""SELECT substring(shobj_description('{ROLE}'::regrole, 'pg_authid') FROM 'timeline ([0-9]+)$'),
 archived_count, failed_count, last_failed_wal,
@@ -165,25 +163,25 @@ FROM pg_stat_archiver WHERE current_setting('archive_mode') <> 'off'"""  # noqa:
 
 
 WAIT_FOR_OTHERS: Final = "SET synchronous_commit = on; SET client_min_messages = warning; SET statement_timeout = '5ms'"
-"""Let the commits of this session wait for other nodes, but not long. A warning then tells that one has waited."""
+"""Makes this session's commits wait briefly for synchronous standbys. A warning then shows that one has waited."""
 
 COMMIT: Final = "DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'quorate', ''); COMMIT; END $$"
 
 END_FORMER_SETTING: Final = """DO $$ BEGIN
 WHILE EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) LOOP PERFORM pg_sleep(0.001); END LOOP;
 END $$"""
-"""Wait until no process that serves a replica counts this replica for commits any more.
+"""Waits until no WAL sender treats its standby as synchronous.
 
-Each of these processes reads a new setting at its own time, and until then it would acknowledge by the former setting.
-"""
+Each WAL sender reloads the configuration in its own time, and until then would acknowledge under the previous
+setting."""
 
 LOG_END: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
 
 
 def wait_for_members(members: tuple[str, ...], copies: int, place: int) -> tuple[str, str]:
-    """Return statements that wait up to one second until `copies` of these standbys have the log up to `place`.
+    """Return statements that wait up to one second until `copies` of these standbys have flushed up to `place`.
 
-    The result is how many standbys have it.
+    The result is the number of standbys that have.
     """
     names = _names(members)
     count = f"""SELECT count(DISTINCT application_name) FROM pg_stat_replication
@@ -199,16 +197,16 @@ END LOOP; END $$""",
 
 
 def connected(members: tuple[str, ...]) -> str:
-    """Return the question which of these standbys receive the log, also if they have a backlog."""
+    """Return the query for those of these standbys that are connected, even if they lag."""
     return f"""SELECT DISTINCT application_name FROM pg_stat_replication
 WHERE usename = '{ROLE}' AND application_name IN ({_names(members)})"""  # noqa: S608 - the names are quoted
 
 
 def release_commits(members: tuple[str, ...]) -> tuple[str, str]:
-    """Return statements that let the commits go on which have waited while the setting named nobody.
+    """Return statements that release the commits that were blocked while no synchronous standby was named.
 
-    PostgreSQL looks at waiting commits only when a member reports, and a member without new changes reports only once a
-    second. So the statements wait up to 0.1 s until the members count, and then write a change.
+    PostgreSQL checks waiting commits only when a standby reports, and an idle standby reports only once a second. So
+    the statements wait up to 0.1 s until the standbys count as synchronous, and then write a change.
     """
     return (
         f"""DO $$ BEGIN FOR attempt IN 1..100 LOOP
@@ -226,7 +224,7 @@ def _names(nodes: tuple[str, ...]) -> str:
 
 
 def newest_file(place: int) -> str:
-    """Return the question which file of the newest timeline has the log from `place` on."""
+    """Return the query for the WAL segment that contains the LSN `place`, on the newest timeline."""
     return f"""SELECT max(name) FROM pg_ls_waldir(),
 (SELECT {place} / size AS number, 4294967296 / size AS count
  FROM pg_size_bytes(current_setting('wal_segment_size')) AS size) AS file
@@ -239,25 +237,25 @@ AND state = 'streaming' AND flush_lsn IS NOT NULL"""  # noqa: S608 - all words a
 
 APPLIED: Final = f"""SELECT pg_current_wal_flush_lsn() - '0/0', application_name, replay_lsn - '0/0'
 FROM pg_stat_replication RIGHT JOIN (SELECT) AS always ON usename = '{ROLE}' AND replay_lsn IS NOT NULL"""  # noqa: S608 - our own
-"""Return the end of the log, with the name of each connected standby, and the place up to which it has applied it."""
+"""The query for the end of the WAL, and the name and replay LSN of each connected standby."""
 
 COUNTED_REPLICAS: Final = f"""SELECT FROM pg_stat_replication
 WHERE usename = '{ROLE}' AND state = 'streaming' AND sync_priority > 0"""
-"""Return a row for each replica that follows the primary, and that counts for commits."""
+"""Returns a row for each synchronous standby that is streaming."""
 
 _OWN: Final = ", ".join(f"'{name}'" for name in sorted(OWN_SETTINGS))
 OVERRIDES: Final = f"""SELECT DISTINCT lower(name) FROM pg_file_settings
 WHERE sourcefile LIKE '%/postgresql.auto.conf' AND lower(name) IN ({_OWN})"""  # noqa: S608 - all words are our own
-"""Return the settings of the cluster that somebody has set with ALTER SYSTEM, also if they are not loaded yet."""
+"""The query for cluster-managed settings that were set with ALTER SYSTEM, even if they are not loaded yet."""
 
 IGNORED_TLS: Final = """SELECT DISTINCT lower(name) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
 AND lower(name) IN ('ssl_cert_file', 'ssl_key_file', 'ssl_ca_file') AND setting <> current_setting(name) ORDER BY 1"""
-"""Return the files for TLS that somebody has named with ALTER SYSTEM, and that the server does not use."""
+"""The query for TLS file settings that were set with ALTER SYSTEM, and that the server does not use."""
 
 WEAK_COMMITS: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user') || ' has ' || entry
 FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS entry
 LEFT JOIN pg_roles ON pg_roles.oid = setrole LEFT JOIN pg_database ON pg_database.oid = setdatabase
 WHERE entry ~* '^synchronous_commit=(?!(on|true|yes|1|remote_apply)$)' ORDER BY 1"""
-"""Return the users and databases whose commits are acknowledged before another node has them on its disk."""
+"""The query for users and databases whose commits are acknowledged before a standby has flushed them."""
 
 WRONG_ACCESS: Final = "SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules WHERE error IS NOT NULL"

@@ -1,8 +1,8 @@
-"""How the replicas prove who they are to each other (decision 0225).
+"""Mutual authentication between replicas (decision 0225).
 
-A replica shows a certificate of the resource's own authority, and so does the server. But PostgreSQL has only one
-certificate and one list of authorities, and the administrator may need them for clients. Then both sides also prove
-that they know a password which the cluster has made. This proof is bound to the connection, so nobody can pass it on.
+Client and server each present a certificate from the resource's own CA. But PostgreSQL has only one server certificate
+and one CA file, and the administrator may need them for clients. In that case, both sides also prove that they know a
+cluster-generated password. That proof uses channel binding, so it cannot be relayed.
 """
 
 from __future__ import annotations
@@ -17,35 +17,34 @@ from quorate.model.base import LocalValue
 from quorate.resources.postgresql.manifest import Settings
 
 AUTHORITIES: Final = "authorities.pem"
-"""The file with the authorities of the resource. It has their lists of revoked certificates, too, because a server with
-a list of the administrator demands one of every authority."""
+"""The file with the resource's CA certificates. It also holds their CRLs, because a server that has a CRL from the
+administrator requires one for every CA."""
 CERTIFICATE: Final = "certificate.pem"
-"""The file with the certificate of this node, and with its key. Both change at the same moment."""
+"""The file with this node's certificate and key, so that both change atomically."""
 RECEIVER_CERTIFICATE: Final = "receiver.pem"
-"""The same for the process that receives changes. The file is empty while the replica follows nobody."""
+"""The same for the WAL receiver. The file is empty while the replica follows no primary."""
 ALL_AUTHORITIES: Final = "socket/authorities.pem"
-"""The file with AUTHORITIES and those of the administrator. The user of the server writes it."""
+"""The file that merges `AUTHORITIES` with the administrator's CAs. The server's user writes it."""
 START_SETTINGS: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
-"""The administrator's settings that decide how the replicas log in. Only a start can change them."""
+"""The administrator's settings that determine how replicas authenticate. Changing them needs a restart."""
 
 Proof = Literal["certificate", "bound password", "password"]
-"""How a server and a replica prove who they are.
+"""How a server and a standby authenticate each other.
 
-- `certificate`: both show a certificate of the resource's authority.
-- `bound password`: the replica shows its certificate, and both know the password (SCRAM with channel binding).
-- `password`: only the replica proves that it knows the password. See `former_password`.
-"""
+- `certificate`: both present a certificate from the resource's CA.
+- `bound password`: the standby presents its certificate, and both know the password (SCRAM with channel binding).
+- `password`: only the standby proves that it knows the password. See `FormerPassword`."""
 
 METHODS: Final[Mapping[Proof, tuple[str, str]]] = {
     "certificate": ("hostssl", "cert"),
     "bound password": ("hostssl", "scram-sha-256 clientcert=verify-full"),
     "password": ("host", "scram-sha-256"),
 }
-"""The kind of connection and the method in `pg_hba.conf`, for each proof."""
+"""The connection type and method in `pg_hba.conf` for each authentication method."""
 
 
 class Login(LocalValue):
-    """One way to log in to another replica. `issuer` has signed the certificate of this replica."""
+    """One way to authenticate to another replica. `issuer` is the CA that signed this replica's certificate."""
 
     proof: Proof
     issuer: str
@@ -53,42 +52,42 @@ class Login(LocalValue):
 
 
 def files_of_administrator(settings: Settings) -> dict[str, str]:
-    """Return the settings with which the administrator names a certificate, its key, and authorities for clients."""
+    """Return the administrator's settings for the server certificate, its key, and the client CAs."""
     given = {name.lower(): value for name, value in settings.given.items()}
     switch = given.get("ssl", "").lower()
     if switch.startswith(("of", "f", "n", "0")):
         return {}
     files = {name: given[name] for name in ("ssl_cert_file", "ssl_key_file", "ssl_ca_file") if given.get(name)}
     if switch or files.keys() - {"ssl_ca_file"}:
-        return {"ssl_cert_file": "server.crt", "ssl_key_file": "server.key", **files}  # the defaults of PostgreSQL
+        return {"ssl_cert_file": "server.crt", "ssl_key_file": "server.key", **files}  # PostgreSQL's defaults
     return files
 
 
 def server_values(settings: Settings, folder: str) -> dict[str, str]:
-    """Return the settings for TLS. They are on the command line of the server, so ALTER SYSTEM cannot replace them."""
+    """Return the TLS settings. They are on the server's command line, so ALTER SYSTEM cannot override them."""
     own, given = f"{folder}/{CERTIFICATE}", files_of_administrator(settings)
     authorities = f"{folder}/{ALL_AUTHORITIES if 'ssl_ca_file' in given else AUTHORITIES}"
     return {"ssl": "on", "ssl_cert_file": own, "ssl_key_file": own, **given, "ssl_ca_file": authorities}
 
 
 def client_values(login: Login, folder: str, certificate: str) -> dict[str, str]:
-    """Return the parameters of libpq for a login. They name every file, or libpq would use those in a home folder."""
+    """Return the libpq parameters for a login. They name every file, or libpq would use those in the home directory."""
     own, authorities, nothing = f"{folder}/{certificate}", f"{folder}/{AUTHORITIES}", f"{folder}/none"
     values = {"gssencmode": "disable", "sslcert": own, "sslkey": own, "sslrootcert": nothing, "sslcrl": authorities}
     match login.proof:
         case "certificate":
             return values | {"sslmode": "verify-ca", "sslrootcert": authorities, "channel_binding": "disable"}
-        case "bound password":  # libpq then refuses every other request for the password, and a server that makes none
+        case "bound password":  # libpq then rejects any other password request, and a server that sends none
             return values | {"sslmode": "require", "channel_binding": "require"}
         case "password":
             return values | {"sslmode": "prefer", "sslcert": nothing}
 
 
 def password_check(password: str, resource_id: str) -> str:
-    """Return the text with which PostgreSQL can check a password without knowing it (SCRAM, RFC 5803).
+    """Return the SCRAM verifier (RFC 5803) for a password.
 
-    So the password itself appears neither in the log of the database nor in its statistics. PostgreSQL usually repeats
-    the calculation 4096 times at each login, which takes 25 ms. A random password of 256 bits needs no repetition.
+    So the password itself appears neither in the server log nor in its statistics. PostgreSQL's default of 4096
+    iterations costs 25 ms per login. A random 256-bit password needs only one.
     """
     rounds, salt = 1, hashlib.sha256(resource_id.encode()).digest()[:16]
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, rounds)

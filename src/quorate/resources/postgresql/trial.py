@@ -1,7 +1,7 @@
-"""Lets PostgreSQL try a configuration, without touching the database or a server that runs.
+"""Validates a configuration with a dry run of PostgreSQL, without touching the database or a running server.
 
-A server starts in empty folders, with only a copy of the control file. It reads its settings, loads extensions,
-certificates and the rules for access, and then ends, because it finds no log. A node without data checks only settings.
+A server starts in empty directories, with only a copy of the control file. It reads its settings, loads extensions,
+certificates and access rules, and then exits because it finds no WAL. A node without data checks only the settings.
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ _REPLACED: Final = {
     "log_min_messages": "log",
     "log_error_verbosity": "default",
 }
-"""Keeps the trial from taking the memory, the port and the log files of the real server. The given values of these
-settings are still checked."""
+"""Keeps the dry run from using the real server's memory, port and log files. The configured values of these settings
+are still checked."""
 _LEAST: Final = {"max_wal_senders": 10, "max_replication_slots": 10, "superuser_reserved_connections": 3}
-"""The defaults of PostgreSQL. With `max_wal_senders=0`, it would not even let commits wait."""
+"""The minimum values, which are PostgreSQL's defaults. With `max_wal_senders=0`, commits would not even wait."""
 _SHIFTS: Final = {"": 13, "kB": 10, "MB": 20, "GB": 30, "TB": 40}
 _PASSED: Final = "required WAL directory"
 _MESSAGE: Final = re.compile(r"\b(?:LOG|FATAL|DETAIL|HINT|CONTEXT): +(.*)")
@@ -50,7 +50,7 @@ _WRONG_IDENT: Final = re.compile(r"LOG: +((?:missing entry|invalid regular expre
 
 
 def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], dict[str, str]]:
-    """Return the words and the environment of a trial. The user of the server must run it."""
+    """Return the argv and environment of a dry run. It must run as the server's user."""
     given = {name.lower(): value for name, value in settings.given.items()} | files_of_administrator(settings)
     files = {name: value for name, value in given.items() if re.fullmatch(r"ssl_\w+_(file|dir)", name) and value}
     values = _REPLACED | {name: str(Path(settings.data_folder, value)) for name, value in files.items()}
@@ -65,7 +65,7 @@ def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], di
 
 
 def known_fault(settings: Settings) -> str:
-    """Return a fault that a trial cannot find, because it shows only with replicas or with the real memory."""
+    """Return the errors that a dry run cannot find, because they show only with standbys or real memory use."""
     given, faults = {name.lower(): value for name, value in settings.given.items()}, list[str]()
     for name, least in _LEAST.items():
         if name in given and not (given[name].isdecimal() and int(given[name]) >= least):
@@ -85,7 +85,7 @@ def known_fault(settings: Settings) -> str:
 
 
 def fault_in(output: str) -> str:
-    """Return why PostgreSQL cannot use the configuration of a trial, or an empty text if it can."""
+    """Return the configuration error in the output of a dry run, or "" if there is none."""
     if _PASSED in output:
         return "; ".join(f"{wrong}, in ident" for wrong in _WRONG_IDENT.findall(output))
     messages, is_wanted = list[str](), False
@@ -99,7 +99,7 @@ def fault_in(output: str) -> str:
 
 
 async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...]:
-    """Check the properties that PostgreSQL and pgBackRest read. Return nothing if this node lacks their user."""
+    """Validate the properties that PostgreSQL and pgBackRest read. Return no checks if this node lacks their user."""
     try:
         user = pwd.getpwnam(settings.user)
     except KeyError:
@@ -116,7 +116,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         return end.status == 0, end.output.decode(errors="replace")
 
     fault = known_fault(settings) or fault_in((await run(*words))[1])
-    if settings.initdb_options and not fault:  # with --show, initdb only reads its options
+    if settings.initdb_options and not fault:  # with --show, initdb only parses its options
         works, output = await run(str(server.with_name("initdb")), *settings.initdb_options, "--show", "--pgdata=/")
         fault = "" if works else output.partition("\n")[0].removeprefix(f"{server.parent}/")
     needed = "PostgreSQL accepts the settings"

@@ -1,8 +1,8 @@
-"""Who may do what on a Redis server, and the files with which replicas prove who they are (decision 0226).
+"""The ACL users of a Redis server, and the TLS files with which replicas authenticate (decision 0226).
 
-A server has three users. Clients are the user `default`, and have the password of the resource. Replicas have a
-password that the authority of the resource gives, and send it only through TLS. The cluster has a password that is new
-at each start, and sends it only through the socket in the data folder.
+A server has three users. Clients are the user `default`, with the resource's password. Replicas have a password that
+comes with the resource's CA, and send it only over TLS. The cluster's password is new at each start, and is sent only
+over the Unix socket in the data directory.
 """
 
 from __future__ import annotations
@@ -21,33 +21,34 @@ from quorate.sdk.authority import Credentials
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 RUN_FOLDER: Final = Path("/run/quorate/redis")
-"""Has a folder for each resource. Root owns it, so the user of the server cannot put a link there."""
+"""The parent of one directory per resource. Root owns it, so the server's user cannot plant a symlink there."""
 DISK_LIMIT_S: Final = 5.0
 
 CLUSTER_USER: Final = "quorate"
 REPLICA_USER: Final = "quorate_replica"
 REPLICATION: Final = ("psync", "replconf")
-"""The commands with which a replica follows its primary."""
+"""The commands that a replica needs to replicate from its primary."""
 HARMLESS: Final = (
     *("role", "lastsave", "save", "bgsave", "bgrewriteaof", "slowlog", "latency", "monitor", "config|resetstat"),
     *("client|list", "client|no-evict"),
 )
-"""The administrative commands that clients may use. `CONFIG GET` would show the password of the replicas."""
+"""The admin commands that clients may use. `CONFIG GET` would reveal the replicas' password."""
 HARMFUL: Final = ("migrate", "script|debug")
-"""Other commands that clients may not use. They stop the whole server while it waits for another machine."""
+"""Other commands that clients may not use. They block the whole server while it waits for another machine."""
 FUNCTION_CHANGES: Final = ("function|load", "function|delete", "function|flush", "function|restore")
-"""The commands that can change the function of the cluster (`redis.state`). No right is for one function alone."""
+"""The commands that can modify the cluster's Redis function (`redis.state`). An ACL cannot protect a single
+function."""
 
 
 def password_rules(*passwords: str) -> tuple[str, ...]:
-    """Return the rules by which a user has these passwords and no others. They contain only hashes."""
+    """Return the ACL rules that give a user exactly these passwords. They contain only hashes."""
     return ("resetpass", *(f"#{hashlib.sha256(password.encode()).hexdigest()}" for password in passwords))
 
 
 def user_lines(
     clients: str, cluster: str, replicas: tuple[str, ...], *, clients_replicate: bool, client_functions: bool
 ) -> list[str]:
-    """Return the lines of the configuration that define the users with these passwords."""
+    """Return the configuration lines that define the ACL users with these passwords."""
     allowed = (*HARMLESS, *(REPLICATION if clients_replicate else ()))
     denied = (*HARMFUL, *(() if client_functions else FUNCTION_CHANGES))
     exceptions = (*(f"+{command}" for command in allowed), *(f"-{command}" for command in denied))
@@ -60,7 +61,7 @@ def user_lines(
 
 
 class KeyFiles:
-    """The files with the certificates and keys of one server. Only its user can read them."""
+    """The certificate and key files of one server. Only its user can read them."""
 
     def __init__(self, resource_id: str) -> None:
         self._folder = RUN_FOLDER / resource_id
@@ -68,12 +69,12 @@ class KeyFiles:
         self._may_exist = True
         self.authorities: Final = f"{self._folder}/authorities.pem"
         self.own: Final = f"{self._folder}/replica.pem"
-        """The certificate and its key. They are one file, so that they always belong together."""
+        """The certificate and its key. They share one file, so that they always match."""
         self.password: Final = f"{self._folder}/password"
         """The password of the cluster's user, for an administrator of the node."""
 
     async def write(self, user: str, credentials: Credentials, password: str) -> None:
-        """Write all files. Raise CannotComeOnlineHere and ResourceFailed."""
+        """Write all files. Raise CannotComeOnlineHere or ResourceFailed."""
         texts = {
             self.authorities: credentials.authorities,
             self.own: credentials.certificate + credentials.key,

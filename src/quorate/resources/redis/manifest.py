@@ -20,7 +20,7 @@ DECIDED: Final = (
     *("tls_auth_clients", "tls_port", "tls_protocols", "tls_replication", "tls_ca_cert_dir", "tls_ca_cert_file"),
     *("tls_cert_file", "tls_key_file", "tls_client_cert_file", "tls_client_key_file"),
 )
-"""The settings about which the cluster decides."""
+"""The Redis settings that the cluster manages."""
 PORT_DISTANCE: Final = 10_000
 
 MANIFEST: Final = Manifest(
@@ -98,6 +98,6 @@ class Settings(msgspec.Struct, frozen=True):
 
     @property
     def tls_port(self) -> int:
-        """Return the port at which replicas reach their primary."""
+        """Return the port on which replicas connect to their primary."""
         higher = self.port + PORT_DISTANCE
         return self.replication_port or (higher if higher < 1 << 16 else self.port - PORT_DISTANCE)

@@ -1,8 +1,8 @@
-"""The resource type Redis: one primary, which clients use, and replicas that follow it on other nodes.
+"""The resource type Redis: one primary, which clients use, and replicas on other nodes.
 
-A Redis server acknowledges a change before any replica has it, and no setting can change that. So this type cannot
-promise that an acknowledged change survives, and says so in its manifest. It keeps the order of the replicas reliable:
-the cluster never prefers an older copy only because its server has worked for longer (`redis.state`).
+Redis replication is asynchronous, and no setting can change that. So this type cannot guarantee that an acknowledged
+write survives, and says so in its manifest. It does rank the replicas reliably: the cluster never prefers stale data
+just because their server has been running longer (`redis.state`).
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 
 INTERVAL_S: Final = 0.05
 CONNECT_S: Final = 10.0
-"""A replica counts as stalled if it has had no connection to its primary for so long."""
+"""A replica counts as stalled if it has had no link to its primary for this long."""
 
 
 class Redis(ReplicatedType):
@@ -42,7 +42,7 @@ class Redis(ReplicatedType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has Redis or Valkey, its user, and free ports."""
+        """Check that this node has Redis or Valkey, its user, and free ports."""
         program = next(filter(shutil.which, ("redis-server", "valkey-server")), "redis-server")
         settings = self.read_settings(Settings)
         return *check_program("type", program, settings.user), await ports_of(settings).node_check()
@@ -53,15 +53,15 @@ class Redis(ReplicatedType):
         self._server = Server(self.context, self.read_settings(Settings), self._on_end)
         self._changeover = Changeover(self._server)
         self._access_problem = ""
-        """Why the running server does not have the present credentials. Empty if it has them."""
+        """Why the running server does not have the current credentials, or "" if it does."""
         self._is_primary = self._stands_by = False
         self._followed: Replica | None = None
         self._connected_s = 0.0
-        """When the standby began to follow its primary, or last had a connection to it."""
+        """When the standby started to follow its primary, or last had a link to it."""
         self._stream = ""
-        """The replication stream that the standby received at the last check."""
+        """The replication ID that the standby had at the last check."""
         self._marked = RedisState(data="")
-        """The state of the primary after it has written its last mark."""
+        """The primary's state after it wrote its last mark."""
         self._stopped_at: ReplicaPosition | None = None
         """The position of the stopped server, if it is known."""
 
@@ -69,18 +69,18 @@ class Redis(ReplicatedType):
 
     @override
     async def has_data(self) -> bool:
-        """Return True if the data folder has an append-only file or a snapshot."""
+        """Return True if the data directory has an append-only file or an RDB snapshot."""
         return await self._server.has_any_data(self.read_settings(Settings).data_folder)
 
     @override
     async def create(self) -> None:
-        """Create an empty database, or use the one that exists in the data folder."""
+        """Create an empty database, or use the one that exists in the data directory."""
         settings = self.read_settings(Settings)
         if settings.take_over and not await self.has_data():
             raise nothing_to_take_over(settings.data_folder)
         await self._start()
         with _as_failure():
-            await self._server.secure()  # no replica of release 2 can have a copy yet
+            await self._server.secure()  # no release 2 replica can have these data yet
         state = await self._server.state()
         if state is None:
             state = RedisState(data=secrets.token_hex(16))
@@ -91,7 +91,7 @@ class Redis(ReplicatedType):
 
     @override
     async def rebuild(self, primary: Replica) -> None:
-        """Follow the primary, and wait until the copy is complete. Redis decides if it needs only the differences."""
+        """Follow the primary, and wait until the replica is in sync. Redis chooses a partial or full resync."""
         if self._is_primary or not self._server.running or await self._is_outdated():
             await self.offline()
             await self._start()
@@ -113,7 +113,7 @@ class Redis(ReplicatedType):
         return state.data
 
     async def _keep_other_database(self) -> NoReturn:
-        """Stop the server, because Redis would replace its data by those of the primary without asking."""
+        """Stop the server and raise, because Redis would silently overwrite its data with the primary's."""
         await self.offline()
         raise another_database(self._server.settings.data_folder)
 
@@ -162,7 +162,7 @@ class Redis(ReplicatedType):
 
     @override
     def details(self) -> ReplicaDetails:
-        """Return that a standby does not reach its primary."""
+        """Report a stall if a standby cannot reach its primary."""
         primary = self._followed if self._stands_by else None
         if primary is None or running_time_s() - self._connected_s < CONNECT_S:
             return ReplicaDetails()
@@ -175,7 +175,10 @@ class Redis(ReplicatedType):
             await self._server.follow(primary.address if primary is not None else None, plain=plain)
 
     async def _is_connected(self, state: RedisState | None) -> bool:
-        """Return False if the standby says that it has no connection. During its first copy, it has no `state`."""
+        """Return False if the standby reports that its link is down.
+
+        During its first full resync, it has no `state`.
+        """
         if state is not None:
             return state.is_synchronized or state.is_copying
         try:
@@ -185,7 +188,7 @@ class Redis(ReplicatedType):
         return "master_link_status:up" in said or "master_sync_in_progress:1" in said
 
     async def _check_access(self, state: RedisState | None) -> None:
-        """Renew the credentials, and change over to TLS. If that fails, the replica still reports its position."""
+        """Renew the credentials, and migrate to TLS. If that fails, the replica still reports its position."""
         server, primary = self._server, self._followed
         if primary is not None and await self._is_connected(state):
             self._connected_s = running_time_s()
@@ -206,21 +209,21 @@ class Redis(ReplicatedType):
 
     @override
     async def seal(self) -> None:
-        """Let the replica follow nobody. Redis ends the connection to the former primary before it answers."""
+        """Detach the replica from its primary. Redis closes the replication link before it replies."""
         if self._server.running or await self._server.has_data():
             await self.stand_by(None)
-        self._followed = None  # also if the data are missing, because they can return
+        self._followed = None  # even if the data are missing, because they can reappear
 
     @override
     async def fits(self) -> bool:
-        """Return False if there are no data. In all other cases, Redis itself gets what it lacks."""
+        """Return False if there are no data. In all other cases, Redis resyncs on its own."""
         return self._server.running or await self._server.has_data()
 
     # ---------------------------------------------------------------- position
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return the position of the newest change. A replica that has ended is started again."""
+        """Return the position of the newest change. Restart a replica that has exited."""
         if self._server.running:
             state = await self._repaired_state()
             await self._check_access(state)
@@ -240,7 +243,7 @@ class Redis(ReplicatedType):
         return self._stopped_at
 
     async def _repaired_state(self) -> RedisState | None:
-        """Return the state of the running server, after undoing commands of clients that would prevent a failover."""
+        """Return the running server's state, after undoing client commands that would prevent a failover."""
         state = await self._server.state()
         if state is None and self._stands_by and self._followed is None:
             await self._server.end_script()
@@ -256,7 +259,7 @@ class Redis(ReplicatedType):
 
     @override
     def problem(self) -> str:
-        """Return why a server that works does not say what it has, or why its replication is not safe."""
+        """Return why a running server does not report its state, or why its replication is insecure."""
         server = self._server
         if not (self._is_primary or self._stands_by):
             return ""
@@ -270,7 +273,7 @@ class Redis(ReplicatedType):
         return self._access_problem
 
     async def _start_again(self) -> None:
-        """Start a standby that has ended, if it has data. If the start fails, the next check tries it again."""
+        """Restart a standby that has exited, if it has data. If that fails, the next check retries."""
         followed = self._followed
         if not await self._server.has_data():
             return
@@ -282,7 +285,7 @@ class Redis(ReplicatedType):
             raise
 
     async def _mark(self, state: RedisState) -> RedisState:
-        """Write a new mark into the data of the primary, if they have changed or somebody has replaced the last one."""
+        """Write a new mark into the primary's data, if they have changed or the last mark was overwritten."""
         marked, is_secured = self._marked, self._server.is_secured
         written = replace(marked, mark=marked.mark + 1, is_secured=is_secured)
         if state.is_lost or state.stamp != marked.stamp:
@@ -293,12 +296,12 @@ class Redis(ReplicatedType):
         else:
             try:
                 await self._server.send(*written.library())
-            except NoAnswer:  # Redis accepts no changes now, for example because its memory is full
+            except NoAnswer:  # Redis rejects writes now, for example at maxmemory
                 return state
         return await self._read_mark(written)
 
     async def _read_mark(self, written: RedisState) -> RedisState:
-        """Return the state after a mark was written. A client may have replaced the mark already."""
+        """Return the state after a mark was written. A client may already have overwritten the mark."""
         state = await self._server.state()
         if state is None:
             raise ResourceFailed("Redis does not answer any more")
@@ -309,7 +312,7 @@ class Redis(ReplicatedType):
 
     @override
     async def online(self) -> None:
-        """Make this replica the primary, which accepts changes."""
+        """Promote this replica, so that it accepts writes."""
         promotion = self.promotion
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
@@ -322,7 +325,7 @@ class Redis(ReplicatedType):
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._stands_by = True, False
         self._changeover.begin_as_primary()
-        # The marks of a generation must rise, also if the state was lost before a restart.
+        # The marks of a generation must increase, even if the state was lost before a restart.
         mark = max((state.mark, *promotion.reached[1:2]))
         written = replace(state, generation=promotion.generation, mark=mark + 1)
         await self._store(written)
@@ -330,7 +333,7 @@ class Redis(ReplicatedType):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Return the present position. Redis acknowledges changes alone, whatever the setting is."""
+        """Return the current position. Redis always replicates asynchronously, so the arguments have no effect."""
         position = await self.position()
         if position is None:
             raise ResourceFailed("Redis does not answer")
@@ -342,7 +345,7 @@ class Redis(ReplicatedType):
         state, marked = await self._server.state(), self._marked
         if state is None:
             raise ResourceFailed("Redis does not answer")
-        # A replica that lacks the newest mark has confirmed less than the primary had sent when it wrote this mark.
+        # A replica lacks the newest mark if its acknowledged offset is below the primary's offset at that mark.
         return {
             node: (marked.generation, marked.mark - (offset < marked.offset), offset)
             for node, offset in state.followers.items()
@@ -350,7 +353,7 @@ class Redis(ReplicatedType):
 
     @override
     async def offline(self) -> None:
-        """Stop the server. A primary ends only after the replicas that follow it have received everything."""
+        """Stop the server. A primary exits only after its connected replicas have caught up."""
         state = await self._server.state() if self._is_primary and self._server.running else None
         if state is not None:
             await self._mark(state)
@@ -368,7 +371,7 @@ class Redis(ReplicatedType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server answers."""
+        """Return True if the server responds to PING."""
         if not self._server.running:
             return False
         await self._send("PING")
@@ -377,7 +380,7 @@ class Redis(ReplicatedType):
         return True
 
     async def _start(self) -> None:
-        """Start the server so that it follows nobody."""
+        """Start the server as a replica without a primary."""
         self._server.settings = self.read_settings(Settings)
         self._followed = self._stopped_at = None
         await self._server.start()
@@ -402,7 +405,7 @@ class Redis(ReplicatedType):
 
 @contextlib.contextmanager
 def _as_failure() -> Iterator[None]:
-    """Raise ResourceFailed instead of NoAnswer."""
+    """Convert `NoAnswer` into ResourceFailed."""
     try:
         yield
     except NoAnswer as problem:

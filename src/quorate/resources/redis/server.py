@@ -23,50 +23,50 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 
 LIMIT_MS: Final = 10_000
 STOP_LIMIT_S: Final = 30.0
-"""The longest time for a normal stop. Redis itself waits up to 10 s until its replicas have everything."""
+"""The timeout for a graceful stop. Redis itself waits up to 10 s for its replicas to catch up."""
 INTERVAL_S: Final = 0.02
 LONGEST_INTERVAL_S: Final = 0.5
 KILL_ATTEMPTS: Final = 10
 NOBODY: Final = ("127.0.0.1", "0")
-"""An address that no server can have. A replica that follows it gets no changes, and accepts none from clients."""
+"""An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
 SOCKET: Final = "quorate.socket"
 SECURED: Final = "quorate.secured"
-"""The file in the data folder which says that this replica never replicates without TLS (`redis.changeover`)."""
+"""The marker file in the data directory that forbids replication without TLS (`Changeover`)."""
 NO_STATE: Final = "Function not found"
-"""A part of the refusal of a server whose data have no identity."""
+"""Part of the error from a server whose data lack the cluster's function, and so have no identity."""
 FOREIGN_STATE: Final = "script with write flag"
-"""Redis has these words in its error if a client has replaced the cluster's function with one that may write."""
+"""Part of the error that Redis returns if a client has replaced the cluster's function with one that may write."""
 NOTE_IDENTITY: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_IDENTITY)
 NOTE_SECURED: Final = read_script(__file__, "note-secured", SECURED=SECURED)
 
 WRITE_LIMITS: Final = ("maxmemory", "min-replicas-to-write")
-"""The settings because of which Redis can refuse changes."""
+"""The settings that can make Redis reject writes."""
 FOREIGN_FILES, NO_TLS, NOT_SECURED = 3, 4, 5
 PREPARE: Final = read_script(
     __file__, "prepare", NO_TLS=NO_TLS, SECURED=SECURED, FOREIGN_FILES=FOREIGN_FILES, NOT_SECURED=NOT_SECURED
 )
 START: Final = read_script(__file__, "start")
 DROPPED: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
-"""Removes messages that the server repeats every second while it follows nobody."""
+"""A sed script that drops the messages that the server repeats every second while it has no primary."""
 SEND: Final = read_script(__file__, "send")
 HAS_ANY: Final = read_script(__file__, "has-any")
 READ_IDENTITY: Final = read_script(__file__, "read-identity", REDIS_IDENTITY=REDIS_IDENTITY)
 
 
 class NoAnswer(Exception):
-    """The server has refused a command, or does not answer. The text says why."""
+    """Raised if the server rejected a command or did not respond. The message says why."""
 
 
 class Server:
-    """One Redis server, which runs or not. `on_end` is called if it ends by itself."""
+    """One Redis server, running or stopped. `on_end` is called if it exits unexpectedly."""
 
     def __init__(self, context: Context, settings: Settings, on_end: Callable[[], None]) -> None:
         self.settings = settings
         """The properties with which the server runs. They are replaced only while it is stopped."""
         self._started_with = ""
-        """The password that the running server expects. The property can have another one already."""
+        """The password that the running server expects. The property may already have a new one."""
         self.is_secured = True
-        """False if the running server may still replicate with servers of release 2."""
+        """False if the running server may still replicate with release 2 servers."""
         self.follows_plain = False
         """True if the running server follows its primary without TLS."""
         self.files = KeyFiles(context.resource_id)
@@ -74,11 +74,11 @@ class Server:
         self._credentials: Credentials | None = None
         """The credentials that the running server uses."""
         self.refusal = ""
-        """Why the server has not reported its state when it was last asked. Empty if it has."""
+        """Why the server did not report its state at the last query. Empty if it did."""
         self._known: RedisState | None = None
-        """The last state that the running server has reported, and that was not lost."""
+        """The last state that the running server reported while the cluster's function was intact."""
         self._noted = ""
-        """The identity that was written to the data folder since the start."""
+        """The identity that was written to the data directory since the start."""
         self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
@@ -92,11 +92,11 @@ class Server:
         return self._runs
 
     async def has_data(self) -> bool:
-        """Return True if the data folder has data."""
+        """Return True if the data directory has an append-only file."""
         return await self._has_any(self.settings.data_folder, "appendonlydir")
 
     async def has_any_data(self, folder: str) -> bool:
-        """Return True if a folder has data of Redis, also in a form that this type cannot use."""
+        """Return True if a directory has Redis data, even in a form that this type cannot use."""
         return await self._has_any(folder, "appendonlydir", "dump.rdb")
 
     async def _has_any(self, folder: str, *names: str) -> bool:
@@ -106,7 +106,7 @@ class Server:
         return end.exit_code == 0
 
     async def needs_restart(self, wanted: Settings) -> bool:
-        """Return True if the running server must start again to use these properties and the present password."""
+        """Return True if the running server must restart to use these properties and the current password."""
         own = self.settings
         differs = (own.port, own.tls_port, own.listen_addresses, own.settings, own.client_functions) != (
             wanted.port,
@@ -118,12 +118,12 @@ class Server:
         return differs or self._started_with != await self._password()
 
     async def start(self) -> None:
-        """Start the server as a replica that follows nobody, and wait until it has read its data."""
+        """Start the server as a replica without a primary, and wait until it has loaded its data."""
         await self.kill()
         self._ports = ports_of(self.settings)
         try:
             await self._ports.require_free()
-        finally:  # if a server with our data has the port, that error counts: it is no reason for a failover
+        finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
             await require_no_server(ServerKey("redis", self.settings.data_folder, self.settings.user))
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
         self._known, self._noted = None, ""
@@ -143,12 +143,12 @@ class Server:
             raise ResourceFailed(fault)
 
     async def listening_fault(self) -> str:
-        """Return at which address the running server does not listen, or an empty text."""
+        """Report an address on which the running server does not listen, or return ""."""
         fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
         return fault and f"Redis {fault}"
 
     async def _prepare(self) -> bool:
-        """Check the programs and the data folder. Return True if the data are secured. New data always are."""
+        """Check the binaries and the data directory. Return True if the data are secured. New data always are."""
         end = await self._call(shell_command(PREPARE, self.settings.data_folder))
         if end.exit_code == NO_TLS:
             raise CannotComeOnlineHere(
@@ -168,7 +168,7 @@ class Server:
     async def _wait_until_ready(self) -> None:
         interval_s = INTERVAL_S
         while True:
-            with contextlib.suppress(NoAnswer):  # with some settings, a replica without a primary refuses PING
+            with contextlib.suppress(NoAnswer):  # with some settings, a replica without a primary rejects PING
                 if "loading:0" in (await self.send("INFO", "persistence")).split():
                     return
             if not self._runs:
@@ -192,7 +192,7 @@ class Server:
         lines += [f"tls-port {own.tls_port}", "tls-protocols TLSv1.3", "tls-auth-clients yes", "tls-replication yes"]
         lines += [f"tls-ca-cert-file {files.authorities}", f"tls-cert-file {files.own}", f"tls-key-file {files.own}"]
         lines += [f"masteruser {REPLICA_USER}", f"masterauth {credentials.passwords[0]}"]
-        lines += [f"replica-announce-port {own.port}"]  # clients that ask for the replicas cannot use the other port
+        lines += [f"replica-announce-port {own.port}"]  # clients that discover replicas cannot use the TLS port
         lines += ["appendonly yes", 'save ""', "repl-diskless-sync-delay 0"]
         lines += [f"replicaof {' '.join(NOBODY)}", f"replica-announce-ip {_quoted(self._context.node)}"]
         return "\n".join(lines)
@@ -210,23 +210,23 @@ class Server:
             raise ResourceFailed(str(problem)) from problem
 
     async def renew(self) -> None:
-        """Let the running server use the present credentials. Raise NoAnswer and ResourceFailed."""
+        """Make the running server use the current credentials. Raise NoAnswer or ResourceFailed."""
         former, present = self._credentials, await self._present_credentials()
         if former is None or present == former:
             return
         await self.files.write(self.settings.user, present, self._own_password)
-        await self.send("CONFIG", "SET", "tls-cert-file", self.files.own)  # Redis then reads all its files again
+        await self.send("CONFIG", "SET", "tls-cert-file", self.files.own)  # makes Redis reload all its TLS files
         await self.send("ACL", "SETUSER", REPLICA_USER, *password_rules(*present.passwords))
         if not self.follows_plain:
             await self.send("CONFIG", "SET", "masterauth", secret=present.passwords[0])
         if not set(former.issuers) <= set(present.issuers):
-            # An evicted machine may be at the other end. Redis does not say who it is, so all connect again.
+            # An evicted node may be connected. Redis does not identify the peer, so force all links to reconnect.
             await self.send("CLIENT", "KILL", "USER", REPLICA_USER)
             await self.send("CLIENT", "KILL", "TYPE", "master")
         self._credentials = present
 
     async def secure(self) -> None:
-        """End the replication with the password of the clients, for ever. Raise NoAnswer."""
+        """Permanently disable replication with the clients' password. Raise NoAnswer."""
         if self.is_secured:
             return
         if self.follows_plain:
@@ -239,10 +239,13 @@ class Server:
         self.is_secured = True
 
     async def follow(self, address: str | None, *, plain: bool = False) -> None:
-        """Follow the primary at `address`, or nobody. With `plain`, do it as release 2 does. Raise NoAnswer."""
+        """Follow the primary at `address`, or none.
+
+        With `plain`, connect without TLS, like release 2. Raise NoAnswer.
+        """
         assert self._credentials is not None
         if plain != self.follows_plain:
-            await self.send("REPLICAOF", *NOBODY)  # so that no connection uses the password of one way on the other
+            await self.send("REPLICAOF", *NOBODY)  # so that no connection uses one mode's password in the other mode
             way = ("tls-replication", "no" if plain else "yes", "masteruser", "" if plain else REPLICA_USER)
             password = self._started_with if plain else self._credentials.passwords[0]
             await self.send("CONFIG", "SET", *way, "masterauth", secret=password)
@@ -251,7 +254,7 @@ class Server:
         await self.send("REPLICAOF", *((address, str(port)) if address else NOBODY))
 
     async def state_at(self, address: str, *, plain: bool) -> RedisState | None:
-        """Return the state of the server at `address`. With `plain`, ask as release 2 does. Raise NoAnswer."""
+        """Query the state of the server at `address`. With `plain`, connect without TLS. Raise NoAnswer."""
         assert self._credentials is not None
         if plain:
             way, password = ["-p", str(self.settings.port)], self._started_with
@@ -261,9 +264,9 @@ class Server:
         return read_state(await self._run_client(("-h", address, *way, *READ), password))
 
     async def send(self, *command: str, secret: str = "") -> str:
-        """Send a command to this server, and return the answer. `secret` is a last word that nobody may see.
+        """Send a command to this server, and return the reply. `secret` is a final argument that is kept out of argv.
 
-        Raise NoAnswer if there is no answer, or if it is an error.
+        Raise NoAnswer if there is no reply, or if it is an error.
         """
         options = ("-s", SOCKET, "--user", CLUSTER_USER, *(("-x",) if secret else ()))
         return await self._run_client((*options, *command), self._own_password, secret)
@@ -276,7 +279,7 @@ class Server:
         return end.output
 
     async def state(self) -> RedisState | None:
-        """Return the state of the data. Return None if there are none yet, or if the server does not answer."""
+        """Return the state of the data, or None if there are none yet or the server does not respond."""
         try:
             state = await self._stored_state() or await self._lost_state()
         except NoAnswer as problem:
@@ -286,7 +289,7 @@ class Server:
         return state
 
     async def _stored_state(self) -> RedisState | None:
-        """Return what the function of the cluster says, or None if it is missing or foreign. Raise NoAnswer."""
+        """Return the state from the cluster's function, or None if that is missing or replaced. Raise NoAnswer."""
         try:
             state = read_state(await self.send(*READ))
         except NoAnswer as problem:
@@ -306,7 +309,7 @@ class Server:
         return lost_state(await self.send(*DETAILS), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
-        """Store the identity, generation and mark, also if Redis refuses the changes of clients. Raise NoAnswer."""
+        """Store the identity, generation and mark, even if Redis rejects writes from clients. Raise NoAnswer."""
         self._known = state
         try:
             await self.send(*state.library())
@@ -319,16 +322,16 @@ class Server:
                 await self.send("CONFIG", "SET", *limits)
 
     async def end_script(self) -> None:
-        """Ask for the state, and end the script of a reader if Redis refuses all commands because of it."""
-        for _ in range(KILL_ATTEMPTS):  # a script ends a moment after the answer
+        """Query the state, and kill a client's script if it makes Redis reply BUSY to all commands."""
+        for _ in range(KILL_ATTEMPTS):  # a script stops shortly after the reply
             if await self.state() is not None or not self.refusal.startswith("BUSY"):
                 return
             with contextlib.suppress(NoAnswer):
                 await self.send("FUNCTION" if "FUNCTION KILL" in self.refusal else "SCRIPT", "KILL")
-        await self.start()  # with replica-serve-stale-data off, Redis also refuses to end the script
+        await self.start()  # with replica-serve-stale-data off, Redis also refuses to kill the script
 
     async def stop(self) -> bool:
-        """Stop the server after its replicas have got everything. Return False if that took too long."""
+        """Stop the server once its replicas have caught up. Return False on timeout."""
         if not self._runs:
             return True
         self._runs = False
@@ -342,12 +345,12 @@ class Server:
         return True
 
     async def _shut_down(self) -> None:
-        """Ask the server to stop until it has ended. It refuses that while it writes a new copy to its disk."""
+        """Send SHUTDOWN until the server exits. It refuses while it is writing a new copy of its data to disk."""
         refusal = ""
         while not self._ended.is_set():
             try:
                 await self.send("SHUTDOWN")
-            except NoAnswer as problem:  # an answer is possible only if it does not stop
+            except NoAnswer as problem:  # it replies only if it does not stop
                 if str(problem) != refusal:
                     self._context.log(f"Redis does not stop yet: {problem}", level="warning")
                 refusal = str(problem)
@@ -356,12 +359,12 @@ class Server:
                 await self._ended.wait()
 
     async def kill(self) -> None:
-        """Kill the server, and all programs that were started here. Remove its keys and its password."""
+        """Kill the server and all programs in its sandbox. Remove its key and password files."""
         self._runs = False
         sandbox, self._sandbox = self._sandbox, None
         if sandbox is not None:
             await sandbox.kill()
-        with contextlib.suppress(ResourceFailed):  # the server has ended, and the next call tries it again
+        with contextlib.suppress(ResourceFailed):  # the server has exited, and the next call retries
             await self.files.remove()
 
     async def _call(self, words: tuple[str, ...], **environment: str) -> CallEnd:
@@ -381,7 +384,7 @@ class Server:
 
 
 def ports_of(settings: Settings) -> ServerPorts:
-    """Return where the server must listen."""
+    """Return the addresses and ports on which the server must listen."""
     words = [word for entry in settings.listen_addresses for word in entry.split()]
     wildcards = {"*": ALL_IPV4, "::*": ALL_IPV6}
     hosts = {word: wildcards.get(word.removeprefix("-"), word.removeprefix("-")) for word in words}
@@ -390,5 +393,5 @@ def ports_of(settings: Settings) -> ServerPorts:
 
 
 def _quoted(text: str) -> str:
-    """Return a text as a word of the configuration. Each byte is written as a number, so that none has a meaning."""
+    """Quote a string for redis.conf. Every byte is hex-escaped, so that none has a special meaning."""
     return '"' + "".join(f"\\x{byte:02x}" for byte in text.encode()) + '"'

@@ -1,11 +1,11 @@
-"""What a Redis server knows about its data, in a function that Redis stores and copies together with the data.
+"""A Redis server's replication state, kept in a Redis function that is persisted and replicated with the data.
 
-Redis counts the bytes that it sends to its replicas. This number begins again after each restart, so it says little
-about the data. The primary therefore also writes a *mark* into its data, about once a second, if they have changed. The
-marks of a generation rise. A function keeps them, because `FLUSHALL` deletes keys, but no functions.
+The replication offset starts over after each restart, so it says little about the data. The primary therefore also
+writes a *mark*, a counter, into its data about once a second if they have changed. Marks increase within a generation.
+They are kept in a function because `FLUSHALL` deletes keys, but not functions.
 
-If somebody removes or replaces the function, the state is *lost*, on the replicas too. The primary writes it again.
-Until then, a server reports what it is sure to have, so it never wins against a newer replica that knows its state.
+If the function is deleted or replaced, the state is *lost*, on the replicas too. The primary writes it again. Until
+then, a server reports only what it is sure to have, so it never wins against a newer replica that knows its state.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from quorate.model.base import LocalValue, field, replace
 from quorate.sdk.replicated_type import ReplicaPosition
 
 READ: Final = ("FCALL_RO", "quorate_state", "0")
-"""The command that returns the text for `read_state`."""
+"""The command whose output `read_state` parses."""
 DETAILS: Final = ("INFO", "replication", "persistence", "keyspace")
-"""The command that returns the text for `lost_state`."""
+"""The command whose output `lost_state` parses."""
 LATE_S: Final = 3
-"""Replicas answer every second. If one has been silent for longer, it does not follow any more."""
+"""Replicas acknowledge every second. One whose lag exceeds this no longer counts as a follower."""
 
 LIBRARY: Final = """#!lua name=quorate
 redis.register_function{{
@@ -37,30 +37,30 @@ _FIRST_LINE: Final = re.compile(r"([0-9a-f]{32}) ([0-9]{1,18}) ([0-9]{1,18})")
 
 
 class RedisState(LocalValue, kw_only=True):
-    """The data of a server, and how it replicates them."""
+    """The identity, position and replication status of a server's data."""
 
     data: str
     generation: int = 0
     mark: int = 0
     is_lost: bool = False
-    """True if the function is missing or foreign. The true generation and mark can then be higher."""
+    """True if the function is missing or was replaced. The real generation and mark may then be higher."""
     is_secured: bool = False
-    """True if the primary has said that all replicas use TLS (`redis.changeover`)."""
+    """True if the primary has recorded that all replicas use TLS (`Changeover`)."""
     offset: int = 0
-    """How many bytes the server has sent to replicas, or got from the primary, since it started."""
+    """The replication offset: the bytes sent to replicas, or received from the primary, since the start."""
     stream: str = ""
-    """The identity of the replication stream. It changes whenever a primary starts."""
+    """The replication ID. It changes whenever a primary starts."""
     changes: int = 0
-    """A number that differs if the data have changed."""
+    """A counter that differs if the data have changed (`rdb_changes_since_last_save`)."""
     is_replica: bool = False
     is_on_disk: bool = True
-    """False if somebody has turned off the file to which Redis writes each change."""
+    """False if the append-only file has been turned off."""
     is_synchronized: bool = False
-    """True if the server follows a primary, and has got all its data."""
+    """True if the server's link to its primary is up, and the initial sync is complete."""
     is_copying: bool = False
-    """True if the server gets a full copy from the primary."""
+    """True during a full resync from the primary."""
     followers: Mapping[str, int] = field(default_factory=dict)
-    """How many bytes each replica has confirmed."""
+    """The offset that each replica has acknowledged."""
 
     @property
     def position(self) -> ReplicaPosition:
@@ -69,21 +69,21 @@ class RedisState(LocalValue, kw_only=True):
 
     @property
     def stamp(self) -> tuple[str, int, int]:
-        """Return what only the primary's resource may change: the identity, the generation and the mark."""
+        """Return the identity, generation and mark, which only the primary's resource may change."""
         return self.data, self.generation, self.mark
 
     def can_follow(self, former: RedisState) -> bool:
-        """Return False if no primary can have written this state after `former`."""
+        """Return False if no primary could have written this state after `former`."""
         return self.stream != former.stream or (self.data == former.data and self.stamp >= former.stamp)
 
     def library(self) -> tuple[str, ...]:
-        """Return the command that stores the identity, the generation and the mark."""
+        """Return the `FUNCTION LOAD` command that stores the identity, generation and mark."""
         code = LIBRARY.format(data=self.data, generation=self.generation, mark=self.mark, secured=self.is_secured)
         return ("FUNCTION", "LOAD", "REPLACE", code)
 
 
 def read_state(text: str) -> RedisState | None:
-    """Return the state that a server has reported. Return None if a client has replaced the function by another one."""
+    """Parse the state that a server has reported. Return None if a client has replaced the function."""
     try:
         return _read_state(text)
     except (ValueError, KeyError):
@@ -91,13 +91,13 @@ def read_state(text: str) -> RedisState | None:
 
 
 def lost_state(details: str, known: RedisState | None, noted: str) -> RedisState | None:
-    """Return what a server without its function is sure to have. Return None if it may have lost its data, too.
+    """Return what a server without the function is sure to have, or None if it may have lost its data too.
 
-    `known` is the last state since the start of the server. `noted` is the identity that is noted beside the data.
+    `known` is the last state since the server started. `noted` is the identity from the file next to the data.
     """
     state = read_state(f"{known.data if known else noted} 0 0\n{details}")
     if state is None or (state.is_replica and not state.is_on_disk):
-        return None  # after a failed copy, a replica is in this state and has no data
+        return None  # after a failed full resync, a replica is in this state and has no data
     if known is not None and known.stream == state.stream:
         return replace(state, is_lost=True, generation=known.generation, mark=known.mark)
     return replace(state, is_lost=True) if known is not None or "keys=" in details else None
@@ -113,7 +113,7 @@ def _read_state(text: str) -> RedisState:
     replicas = (
         dict(part.split("=", 1) for part in value.split(",")) for name, value in values.items() if _is_one(name)
     )
-    # After a restart, Redis 7 reports the offset 0. Redis 8 reports another one, which no primary has confirmed.
+    # After a restart, Redis 7 reports offset 0. Redis 8 reports another one, which no primary has confirmed.
     has_only_restarted = values["role"] == "slave" and values.get("repl_backlog_active") == "0"
     return RedisState(
         data=data,
@@ -136,7 +136,7 @@ def _read_state(text: str) -> RedisState:
 
 
 def _count(text: str) -> int:
-    """Return a number that fits into the records of the cluster. Raise ValueError."""
+    """Parse a non-negative 63-bit integer, which fits into the cluster's records. Raise ValueError."""
     if not 0 <= int(text) < 1 << 63:
         raise ValueError(text)
     return int(text)

@@ -1,6 +1,6 @@
-"""Give a connection of DRBD its secret through generic netlink (linux/drbd_genl.h).
+"""Set the shared secret of a DRBD connection through generic netlink (linux/drbd_genl.h).
 
-drbdsetup takes the secret only as an argument, which every user can read. With it, a user could get a copy.
+drbdsetup accepts the secret only as an argument, which every user can read. With it, a user could obtain the data.
 """
 
 from __future__ import annotations
@@ -21,27 +21,27 @@ _CONTEXT, _RESOURCE, _OWN_ADDRESS, _PEER_ADDRESS = 2, 2, 3, 4
 _SETTINGS, _SECRET, _HASH, _DISCARD_MY_DATA = 5, 1, 2, 25
 _SUCCESSES: Final = (1, 2, 101)
 _NUMBERS: Final = {
-    6: 3,  # protocol C: a write ends when both disks have it
-    7: 1,  # connect-int: seconds between two attempts to connect
-    9: 1,  # ping-int and ping-timeout: a silent peer is given up after 1 s and 20 tenths of a second
+    6: 3,  # protocol C: a write completes when both disks have it
+    7: 1,  # connect-int: seconds between connection attempts
+    9: 1,  # ping-int (1 s) and ping-timeout (in tenths of a second): when a peer counts as dead
     10: 20,
-    14: 8000,  # max-buffers: the default of 2048 pages slows a copy down
+    14: 8000,  # max-buffers: the default of 2048 pages slows down a resync
     34: 1,  # socket-check-timeout: tenths of a second that each new connection waits
 }
 
 Ends = tuple[str, str, int]
-"""The address of this node, that of the peer, and the port of both."""
+"""The local address, the peer's address, and the port of both."""
 
 
 def connect(resource: str, ends: Ends, secret: str, *, gives_up_changes: bool) -> None:
-    """Let a resource begin to connect. Raises OSError."""
+    """Start connecting a DRBD resource to its peer. Raises OSError."""
     numbers = (attribute(kind, struct.pack("=I", value)) for kind, value in _NUMBERS.items())
     settings = (text(_SECRET, secret), text(_HASH, "sha256"), attribute(_DISCARD_MY_DATA, bytes([gives_up_changes])))
     _order(_CONNECT, text(_RESOURCE, resource) + _addresses(ends), b"".join((*settings, *numbers)))
 
 
 def change_secret(ends: Ends, secret: str) -> None:
-    """Give a connection another secret for its next attempt to connect. Raises OSError."""
+    """Change the shared secret for a connection's next connection attempt. Raises OSError."""
     _order(_CHANGE_CONNECTION, _addresses(ends), text(_SECRET, secret))
 
 
@@ -56,9 +56,9 @@ def _order(command: int, context: bytes, settings: bytes) -> None:
 
 
 def _ask(kernel: socket.socket, family: int, command: int, body: bytes) -> bytes:
-    """Send one request. Return the answer without its two headers."""
+    """Send one request. Return the response without its two headers."""
     kernel.send(netlink.build(family, netlink.REQUEST, 1, struct.pack("=BBH", command, 1, 0) + body))
-    (answer,) = netlink.parse(kernel.recv(1 << 16, socket.MSG_DONTWAIT))  # the kernel answers within `send`
+    (answer,) = netlink.parse(kernel.recv(1 << 16, socket.MSG_DONTWAIT))  # the kernel responds during `send`
     if answer.kind == netlink.ERROR:
         raise OSError(answer.error_number, os.strerror(answer.error_number))
     return answer.body[4:]

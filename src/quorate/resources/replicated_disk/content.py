@@ -1,6 +1,7 @@
-"""Say what is on the disk of a node, and whether the resource may write to it.
+"""Describes what is on a node's backing disk, and decides whether the resource may overwrite it.
 
-DRBD keeps its metadata at the end of the disk. It names each state of the data by a UUID, and remembers former ones.
+DRBD keeps its internal metadata at the end of the disk. It identifies each data generation by a UUID, and keeps a
+history of earlier ones.
 """
 
 from __future__ import annotations
@@ -14,48 +15,49 @@ from quorate.sdk.resource_type import CannotComeOnlineHere
 
 BLOCK_BYTES: Final = 4096
 _HEAD: Final = struct.Struct(">7Q2I")
-"""The size in sectors, four UUIDs, the UUID of the device, a free number, the flags and the magic number."""
+"""The size in sectors, four UUIDs, the device UUID, an unused field, the flags and the magic number."""
 _MAGIC_NUMBERS: Final = (0x8374026B, 0x8374026C)
 _CONSISTENT, _WAS_UP_TO_DATE = 1 << 0, 1 << 4
 JUST_CREATED: Final = 4
 
 
 class Ancestry(Value, frozen=True, kw_only=True):
-    """The UUIDs of the data on one disk, without the bit that says if its node was primary."""
+    """DRBD's generation identifiers (UUIDs) for one disk, without the role bit."""
 
     current: int = JUST_CREATED
     base: int = 0
-    """The data from which these have parted. DRBD has noted every block that was changed since. 0: there are none."""
+    """The bitmap UUID: the generation since which DRBD has tracked every changed block. 0 if there is none."""
     former: tuple[int, ...] = ()
 
     def has(self, uuid: int) -> bool:
-        """Return True if these data are, or once were, those with this UUID."""
+        """Return True if this UUID is the current generation, or an earlier one."""
         return uuid in {self.current, self.base, *self.former} - {0}
 
 
 class Metadata(LocalValue, kw_only=True):
-    """What DRBD has noted on a disk."""
+    """DRBD's on-disk metadata."""
 
     ancestry: Ancestry = Ancestry()
     size_bytes: int = 0
     """The size of the replicated device."""
     identity: int = 0
-    """The number that the data have got at the first start of their resource. DRBD keeps it, but does not use it."""
+    """The identity that the data got at their resource's first start. DRBD keeps it as the device UUID, but ignores
+    it."""
     is_whole: bool = False
-    """False during a copy, and if a person has called the data outdated."""
+    """False during a resync (Inconsistent), and if an administrator has marked the data Outdated."""
 
 
 class Content(LocalValue, kw_only=True):
-    """What a node finds on its disk."""
+    """What a node finds on its backing disk."""
 
     size_bytes: int
     metadata: Metadata | None = None
     signatures: tuple[str, ...] = ()
-    """The file systems, partition tables and so on, except the metadata of DRBD."""
+    """The signatures of file systems, partition tables and so on, except that of DRBD's metadata."""
 
     @property
     def usable_bytes(self) -> int:
-        """Return what is left beside the metadata: one bit for each block, and 36 KiB."""
+        """Return the size that is left after the metadata, which take one bit per block plus 36 KiB."""
         whole = self.size_bytes // BLOCK_BYTES
         return (whole - -(-whole // (8 * BLOCK_BYTES)) - 9) * BLOCK_BYTES
 
@@ -66,7 +68,7 @@ class Content(LocalValue, kw_only=True):
 
 
 def metadata_in(block: bytes) -> Metadata | None:
-    """Return the metadata of DRBD 8 in the last whole block of a disk, or None if it has none."""
+    """Parse the DRBD 8 metadata in the last full block of a disk. Return None if there are none."""
     sectors, current, base, *former, identity, _, flags, magic = _HEAD.unpack_from(block)
     if magic not in _MAGIC_NUMBERS:
         return None
@@ -76,7 +78,7 @@ def metadata_in(block: bytes) -> Metadata | None:
 
 
 def foreign_data(content: Content) -> str:
-    """Return which data a disk has that must not be replaced, and what helps. Return "" if it is empty."""
+    """Describe the existing data that must not be overwritten, and the remedy. Return "" if the disk is empty."""
     if content.is_empty:
         return ""
     if content.metadata is not None:
@@ -87,12 +89,13 @@ def foreign_data(content: Content) -> str:
 def way_to_copy(
     content: Content, device: str, source: Metadata, *, has_failed: bool, takes_over: bool
 ) -> Literal["changes", "everything"]:
-    """Return what a disk must get to become equal to `source`. Raise CannotComeOnlineHere if it must not be changed.
+    """Choose a partial or full resync from `source`. Raise CannotComeOnlineHere if the disk must not be changed.
 
     `has_failed` is True if this disk has reported an error, or if an earlier attempt to prepare it was interrupted.
 
-    Left to itself, DRBD refuses unrelated data for ever. And for distant relatives, it copies only the blocks that it
-    has noted, although others differ, too. So only the two relations for which its notes are complete are used.
+    On its own, DRBD refuses unrelated data forever. And for distantly related data, it resyncs only the blocks in its
+    bitmap, although others differ too. So a partial resync is used only in the two cases in which the bitmap is
+    complete.
     """
     if content.usable_bytes < source.size_bytes:
         raise CannotComeOnlineHere(

@@ -1,4 +1,4 @@
-"""Use the DRBD 8.4 of the kernel through drbdsetup(8) and drbdmeta(8). No file in /etc is read or written."""
+"""Drives the kernel's DRBD 8.4 through drbdsetup(8) and drbdmeta(8). No file in /etc is read or written."""
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
 
@@ -36,10 +36,10 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFai
 
 PROGRAM_LIMIT_S: Final = 60.0
 LONG_LIMIT_S: Final = 3600.0
-"""Seconds for work whose time grows with the size of the disk."""
+"""The timeout for operations whose duration grows with the size of the disk."""
 HANDLER_SETTING: Final = Path("/sys/module/drbd/parameters/usermode_helper")
 FAILED, NOTE = drbd.FAILED, "note"
-"""After an error of the disk, the handler makes the first mark, and empties the file to which the second leads."""
+"""After a disk error, the handler creates the marker `FAILED`, and truncates the file to which `NOTE` links."""
 DISK: Final = ("--fencing=resource-and-stonith", "--on-io-error=call-local-io-error", "--c-fill-target=1M")
 
 T = TypeVar("T")
@@ -50,12 +50,12 @@ class _Noted(Value, frozen=True, kw_only=True):
 
 
 class KernelDevice(Device):
-    """One DRBD device. `settings` returns the present properties, and `note` is the path of the note."""
+    """One DRBD device. `settings` returns the current properties, and `note` is the path of the local state file."""
 
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
         self._context, self._present_settings, self._note = context, settings, note
         self._used: Settings | None = None
-        """The properties with which this object has set the device up. None while it is down."""
+        """The properties with which this object brought the device up. None while it is down."""
         self._ends: connection.Ends = ("", "", 0)
 
     @property
@@ -74,7 +74,7 @@ class KernelDevice(Device):
     def status(self) -> drbd.Status | None:
         if self._used is None or (self._marks / drbd.ENDED).exists():
             return None
-        # DRBD does not show a standby that has neither a disk nor a peer.
+        # DRBD does not list a Secondary that has neither a disk nor a peer.
         empty = drbd.Status(connection="StandAlone", is_primary=False, disk="Diskless", peer_disk="DUnknown")
         return drbd.read_status(self._used.minor) or empty
 
@@ -83,7 +83,7 @@ class KernelDevice(Device):
         used, wanted = self._settings, self._present_settings()
         return (used.device, used.minor) != (wanted.device, wanted.minor)
 
-    # ---------------------------------------------------------------- the disk, and the note about it
+    # ---------------------------------------------------------------- the disk and the local state
 
     @override
     def hang(self) -> str:
@@ -159,7 +159,7 @@ class KernelDevice(Device):
         self._used, name = settings, drbd.resource_name(settings.minor)
         try:
             self._make_marks()
-            await self._change_metadata("apply-al")  # after a crash, this notes which blocks may differ
+            await self._change_metadata("apply-al")  # after a crash, marks the blocks that may differ
             await run(drbd.SETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
             await run(drbd.SETUP, "new-minor", name, self._minor, "0")
             rates = (f"--c-max-rate={settings.copy_rate_mib}M", f"--c-min-rate={settings.copy_rate_mib * 100}K")
@@ -172,10 +172,13 @@ class KernelDevice(Device):
         await self._context.mounts.watch_disk(disk, settings.disk_timeout_ms, warn)
 
     def _make_marks(self) -> None:
-        """Let the kernel call the handler. It accepts only a short path, and programs in /run cannot be executed."""
+        """Create the marker files, and register the handler with the kernel.
+
+        The handler is symlinked, because the kernel accepts only a short path and /run is mounted noexec.
+        """
         self._marks.mkdir(0o700, parents=True, exist_ok=True)
         (self._marks / drbd.ENDED).touch()
-        if not self._is_own():  # a deleted resource has had this number
+        if not self._is_own():  # a deleted resource had this minor number
             (self._marks / FAILED).unlink(missing_ok=True)
         self.allow_alone(False)
         handler = drbd.MARKS / "handler"
@@ -187,7 +190,7 @@ class KernelDevice(Device):
         HANDLER_SETTING.write_text(str(handler))
 
     async def _remove_former(self) -> None:
-        """Remove what is left of this resource's device, for example because it was ended while it was in use."""
+        """Remove any leftover of this resource's device, such as one that was forced down while in use."""
         if self._is_own():
             await self.end()
             if (left := drbd.read_status(self._settings.minor)) is not None:
@@ -205,7 +208,7 @@ class KernelDevice(Device):
         if self._is_own():
             await self._context.mounts.end_replicated_disk(self._settings.minor)
             if drbd.read_status(self._settings.minor) is None and not (self._marks / FAILED).exists():
-                shutil.rmtree(self._marks, ignore_errors=True)  # other users of DRBD can have this number now
+                shutil.rmtree(self._marks, ignore_errors=True)  # other DRBD users may take this minor now
         self._used = None
 
     @override
@@ -224,7 +227,7 @@ class KernelDevice(Device):
         try:
             if (status := self.status()) is not None and not status.is_silent:
                 await run(drbd.SETUP, *drbd.disconnect_words(self._settings.minor))
-        except ResourceFailed:  # DRBD closes a connection by itself if the peer has another secret
+        except ResourceFailed:  # DRBD drops the connection itself if the peer has a different secret
             if (status := self.status()) is not None and not status.is_silent:
                 raise
 
@@ -249,7 +252,7 @@ class KernelDevice(Device):
 
     @override
     async def format(self, file_system: str) -> None:
-        # The second option replaces what an interrupted attempt has left.
+        # The force option overwrites what an interrupted attempt has left.
         await self._long(f"mkfs.{file_system}", "-q", "-f" if file_system == "xfs" else "-F", device_of(self._minor))
 
     @override
@@ -264,7 +267,7 @@ OTHER_USER: Final = "is in use; set another minor. To take over an existing devi
 
 
 def version_fault(text: str) -> str:
-    """Return why the DRBD that /proc/drbd or modinfo describes cannot be used, or "" if it can."""
+    """Return why the DRBD version in /proc/drbd or modinfo output is unsupported, or "" if it is supported."""
     found = re.search(r"^version:\s*([0-9.]+)", text, re.MULTILINE)
     if found is not None and found[1].startswith("8.4."):
         return ""
@@ -275,10 +278,10 @@ def version_fault(text: str) -> str:
 
 
 async def read_content(disk: str) -> Content:
-    """Return what is on a disk that nothing uses. Raises ResourceProblem."""
+    """Return what is on a disk that is not in use. Raises ResourceProblem."""
     content = await _on_disk(lambda path: _read_end(path, os.O_EXCL), disk)
     found = (await run("wipefs", "--noheadings", "--output", "TYPE", disk)).split()
-    others = (one for one in found if one != "drbd" or content.metadata is None)  # DRBD 9 has other metadata
+    others = (one for one in found if one != "drbd" or content.metadata is None)  # DRBD 9's metadata differ
     return replace(content, signatures=tuple(dict.fromkeys(others)))
 
 
@@ -291,7 +294,7 @@ async def _in_kernel(work: Callable[[], None]) -> None:
 
 @cache
 def _work_on(disk: str) -> DiskWork:
-    """Return the one worker of a disk. A call that hangs for ever would end the whole resource host."""
+    """Return the single I/O worker of a disk. A call that hangs forever would take down the whole resource host."""
     return DiskWork(disk, PROGRAM_LIMIT_S)
 
 
@@ -307,7 +310,7 @@ async def _on_disk(work: Callable[[str], T], disk: str) -> T:
 
 
 def _read_end(disk: str, flags: int = 0) -> Content:
-    """Return size and metadata. DRBD writes past the cache of the kernel, which can therefore have old blocks."""
+    """Read the size and metadata with O_DIRECT. DRBD bypasses the page cache, which can therefore be stale."""
     opened = os.open(disk, os.O_RDONLY | os.O_DIRECT | os.O_CLOEXEC | flags)
     try:
         os.posix_fadvise(opened, 0, 0, os.POSIX_FADV_DONTNEED)
@@ -320,7 +323,7 @@ def _read_end(disk: str, flags: int = 0) -> Content:
 
 
 async def run(*words: str, limit_s: float = PROGRAM_LIMIT_S) -> str:
-    """Run a program of the system, and return its output. Raises ResourceProblem."""
+    """Run a system program, and return its output. Raises ResourceProblem."""
     program, path = Path(words[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
         ended = await ChildProgram(words, limit_s=limit_s, environment=path, must_die=True).run()

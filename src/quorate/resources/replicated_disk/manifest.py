@@ -74,5 +74,5 @@ class Settings(msgspec.Struct, frozen=True):
     disk_timeout_ms: int
 
     def takes_over_from(self, node: str) -> bool:
-        """Return True if a person has said that this node has the valid data."""
+        """Return True if the administrator has named this node as the one with the valid data."""
         return (self.take_over_from or "").casefold() == node.casefold()

@@ -1,4 +1,4 @@
-"""Check if a node can have a replica of a new Replicated Disk. Nothing is written."""
+"""Preflight checks that a node can host a replica of a new Replicated Disk. Nothing is written."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SMALLEST_BYTES: Final = 4 << 20
 
 
 async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, ...]:
-    """Return the checks of DRBD and of the disk."""
+    """Check that DRBD, the minor number and the backing disk are usable."""
     is_taken = drbd.read_status(settings.minor) is not None
     checks = [
         _check("drbd_usable", "type", "DRBD 8.4 can be used", await _drbd_fault(settings)),
@@ -35,7 +35,7 @@ async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, .
 
 
 def content_checks(content: Content, settings: Settings, node: str) -> tuple[NodeCheck, ...]:
-    """Return the checks of what a node has found on its disk."""
+    """Return the checks of the backing disk's size and contents."""
     words = f"the disk {settings.device} can be used"
     if content.size_bytes < SMALLEST_BYTES:
         return (_check("disk_usable", "device", words, f"it is smaller than {size_text(SMALLEST_BYTES)}"),)

@@ -1,4 +1,4 @@
-"""What a Replicated Disk does in both roles: know its position, connect by an invitation, and end."""
+"""The behavior of a Replicated Disk in both roles: tracking its position, connecting, and terminating."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
 
 PAIR: Final = "pair"
-"""The name of the stored value."""
+"""The name of the stored value that holds the `Pair`."""
 
 
 class DiskReplica(ReplicatedType):
@@ -28,11 +28,11 @@ class DiskReplica(ReplicatedType):
     _leads: Position | None = None
     """The position of this replica while it is primary."""
     _is_alone = False
-    """True while the primary may acknowledge writes that only it has."""
+    """True while the primary may acknowledge writes without its peer."""
     _offer: Invitation | None = None
-    """The invitation with which the device has begun to connect, until the primary has replaced its secret."""
+    """The offer with which the device is connecting, until the primary has replaced its secret."""
     _connected_to = ""
-    """The address of the node to which the device has last begun to connect."""
+    """The address of the node to which the device last started to connect."""
     _pair: Pair | None = None
     """The stored value as it was last read or written."""
     _identity = 0
@@ -50,7 +50,7 @@ class DiskReplica(ReplicatedType):
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return the position, or None if the disk has no whole copy."""
+        """Return the position, or None if the disk has no up-to-date data."""
         found = await self._own_position()
         self._must_start_alone = found is not None and self._leads is None and self._to_equal(found) is None
         return ReplicaPosition(f"{self._identity:x}", found) if found is not None else None
@@ -81,18 +81,18 @@ class DiskReplica(ReplicatedType):
 
     @override
     def must_start_alone(self) -> bool:
-        """Return True unless a primary has stopped cleanly while both disks were equal."""
+        """Return True unless a primary stopped cleanly while both disks were in sync."""
         return self._must_start_alone
 
     @override
     def problem(self) -> str:
-        """Return that the disk has failed or hangs, if it does."""
+        """Return a message if the disk has failed or hangs, or ""."""
         return self._problem or self.device.hang()
 
     async def _status_of_primary(self) -> Status:
-        """Return the state of the device. If it does not work, fail without a word about the standby.
+        """Return the status of the device. If it is broken, fail without reporting anything about the standby.
 
-        Otherwise the cluster would record that this replica is alone, and the standby could not take over.
+        Otherwise the cluster would record that only this replica is in sync, and the standby could not take over.
         """
         status, hang = self.device.status(), self.device.hang()
         if hang and status is not None and status.is_in_sync and not self._is_alone:  # the standby has every write
@@ -109,24 +109,24 @@ class DiskReplica(ReplicatedType):
         raise ResourceFailed(words)
 
     async def _note_failed_disk(self, status: Status) -> None:
-        """Give the position up, unless this is the only copy: then no other disk has got a write that it lacks."""
+        """Invalidate the position, unless this is the only up-to-date disk, which cannot have missed a write."""
         if not self._is_alone or status.peer_disk == "UpToDate":
             await self.device.write_note("failed")
 
     @override
     async def terminate(self) -> None:
-        """End the device at once. Programs that still use it are killed."""
+        """Force the device down immediately. Programs that still use it are killed."""
         status = self.device.status()
         if status is not None and not status.has_disk:
             await self._note_failed_disk(status)
         self._leads = self._offer = None
         await self.device.end()
-        self._is_alone = False  # only now: until then, a second call must know that this is the only copy
+        self._is_alone = False  # only now: until the device is down, a second call must know it is the only copy
 
     # ---------------------------------------------------------------- the connection
 
     async def _connect(self, invitation: Invitation, *, gives_up_changes: bool = False) -> None:
-        """Begin to connect by this invitation, unless the device does that already."""
+        """Start connecting with this offer, unless the device is already doing so."""
         if self.device.status() is None:
             await self.device.up()
         status = self.device.status()
@@ -170,7 +170,7 @@ class DiskReplica(ReplicatedType):
 
     @property
     def _address(self) -> str:
-        """The address of this node. Empty if it is no possible owner any more."""
+        """The address of this node. Empty if it is no longer a possible owner."""
         return next((one.address for one in self.replicas if one.node == self.context.node), "")
 
     @property

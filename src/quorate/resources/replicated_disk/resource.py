@@ -1,10 +1,11 @@
 """The resource type Replicated Disk. Decision 0267 gives the reason for each rule.
 
-1. A primary that loses its standby freezes its writes. They go on only after the cluster has recorded that it is alone.
-2. A secret is good for one connection. So a standby returns only through `rebuild`, when no record relies on it.
-3. A connection is always closed without a word to the peer.
+1. A primary that loses its standby suspends I/O. It resumes only after the cluster has recorded that it runs alone.
+2. A shared secret is valid for one connection. So a standby rejoins only through `rebuild`, when no record relies on
+   it.
+3. A connection is always dropped without notifying the peer.
 4. A primary raises its position before it starts (`pair`).
-5. A replica whose disk has failed has no position, until it has got a whole new copy.
+5. A replica whose disk has failed has no position until it has completed a full resync.
 """
 
 from __future__ import annotations
@@ -28,32 +29,32 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 
 QUICK_LOOK_S: Final = 0.02
 EQUALS_CONNECT_S: Final = 5.0
-"""Seconds that a new primary waits for a standby with the same data."""
+"""How long a new primary waits for an in-sync standby to connect."""
 RELEASE_TRIES: Final = 20
-"""After each change of a device, udev opens it for a moment."""
+"""The number of demotion attempts. After each change of a device, udev opens it briefly."""
 
 
 class ReplicatedDisk(DiskStandby):
-    """The replica of one disk on this node, which can also be the first one, and the primary."""
+    """This node's replica of one disk. Adds initialization and the primary role to `DiskStandby`."""
 
     manifest: ClassVar[Manifest] = MANIFEST
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check DRBD, and that the disk is empty, unused and as large as the other one."""
+        """Check DRBD, and that the disk is empty, unused and the same size as the peer's."""
         return await node_checks.check_node(self.context, self.read_settings(Settings))
 
-    # ---------------------------------------------------------------- the first data
+    # ---------------------------------------------------------------- initial data
 
     @override
     async def has_data(self) -> bool:
-        """Return True if this node has created the data, or if a person has named it in `take_over_from`."""
+        """Return True if this node has created the data, or if `take_over_from` names it."""
         is_named = self.read_settings(Settings).takes_over_from(self.context.node)
         return is_named or isinstance(await self.device.read_note(), tuple)
 
     @override
     async def create(self) -> None:
-        """Take the data on the disk over, or begin with an empty disk."""
+        """Take over the data on the disk, or initialize an empty disk."""
         settings, device = self.read_settings(Settings), self.device
         if await self._own_position() is not None:
             return
@@ -91,7 +92,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def online(self) -> None:
-        """Become primary: together with a standby that has the same data, or alone if the cluster has recorded that."""
+        """Become primary: together with an in-sync standby, or alone if the cluster has recorded that."""
         promotion, device = self.promotion, self.device
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
@@ -105,7 +106,7 @@ class ReplicatedDisk(DiskStandby):
             await device.up()
         raised = (promotion.generation, position[1] + 1, LEADS)
         await device.write_note(raised)
-        if promotion.copies:  # the standby must be able to outlast this start from its first write on
+        if promotion.copies:  # the standby must be able to take over from this start's first write on
             await self._write_pair(
                 Pair(identity=self._identity, standby=self._connected_to, position=(*raised[:2], FOLLOWS))
             )
@@ -127,7 +128,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Say what happens if the standby is lost. While it is connected, DRBD always waits for it."""
+        """Set whether writes may continue if the standby is lost. While it is connected, DRBD always waits for it."""
         status = await self._status_of_primary()
         assert self._leads is not None
         self._allow_alone(not copies)
@@ -137,7 +138,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the standby if it is in sync. A primary that is alone invites it."""
+        """Return the standby if it is in sync. A primary that runs alone offers it a resync."""
         status, peer = await self._status_of_primary(), self._peer
         if status.is_connected and self._offer is not None:
             await self._use_up_secret()
@@ -146,13 +147,13 @@ class ReplicatedDisk(DiskStandby):
             catches_up = status.connection != "Connected"
             if peer is not None and peer.address == self._connected_to and (status.is_in_sync or catches_up):
                 return await self._note_standby(peer, is_in_sync=status.is_in_sync)
-            await self.device.disconnect()  # its disk has failed, or it is no possible owner any more
+            await self.device.disconnect()  # its disk has failed, or it is no longer a possible owner
         if self._is_alone:
             await self._invite(peer)
         return {}
 
     async def _note_standby(self, peer: Replica, *, is_in_sync: bool) -> Mapping[str, tuple[int, ...]]:
-        """Withdraw the invitation. Give the standby its position when it is in sync, and only then count it."""
+        """Withdraw the offer. Once the standby is in sync, record its position, and only then report it."""
         assert self._leads is not None
         if not is_in_sync:
             await self._write_pair(replace(self._pair or Pair(), invitation=None))
@@ -165,7 +166,7 @@ class ReplicatedDisk(DiskStandby):
     async def _invite(self, peer: Replica | None) -> None:
         invitation, status = self._offer, self.device.status()
         if invitation is None or peer is None or invitation.target != peer.address or (status and status.is_frozen):
-            await self._go_on_alone()  # only now has DRBD given the data their new UUID
+            await self._go_on_alone()  # only now has DRBD generated the new current UUID
             if peer is None or (found := await self.device.metadata()) is None:
                 return
             invitation = replace(self._new_invitation(peer), ancestry=found.ancestry, size_bytes=found.size_bytes)
@@ -173,7 +174,7 @@ class ReplicatedDisk(DiskStandby):
         await self._write_pair(replace(self._pair or Pair(), invitation=invitation))
 
     async def _go_on_alone(self) -> None:
-        # If writes go on while a peer connects, DRBD can hang, or can take two different disks for equal.
+        # If I/O resumes while a peer connects, DRBD can hang, or can mistake two different disks for identical.
         self._offer = None
         await self.device.disconnect()
         if (await self._status_of_primary()).is_frozen:
@@ -186,7 +187,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def offline(self) -> None:
-        """Take the device down. If the standby has every write, give it the position of this replica."""
+        """Take the device down. If the standby is in sync, give it this replica's position."""
         if self._leads is not None:
             await self._demote()
             status, peer = self.device.status(), self._peer
@@ -195,7 +196,7 @@ class ReplicatedDisk(DiskStandby):
                 await self._write_pair(
                     Pair(identity=self._identity, standby=peer.address, position=self._leads, invitation=invitation)
                 )
-            elif self._pair is not None:  # a standby that sees an invitation gives its older data up
+            elif self._pair is not None:  # a standby that sees an offer discards its older data
                 await self._write_pair(replace(self._pair, invitation=None))
         await self.terminate()
 

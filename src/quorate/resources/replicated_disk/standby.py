@@ -1,4 +1,4 @@
-"""What a Replicated Disk does while another node is primary: follow it, accept nothing, or get a copy."""
+"""The standby role of a Replicated Disk: following the primary, being sealed, and resyncing."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from quorate.sdk.resource_type import ResourceFailed
 
 COPY_LOOK_S: Final = 0.25
 COPY_BEGINS_S: Final = 10.0
-"""Seconds in which a standby must reach its primary, in one attempt to get a copy."""
+"""The timeout for a standby to reach its primary in one resync attempt."""
 
 
 class DiskStandby(DiskReplica):
-    """The replica of one disk on this node, as a standby."""
+    """This node's replica of one disk, in the standby role."""
 
     _primary: Replica | None = None
     """The primary that this standby has been told to follow."""
@@ -30,26 +30,26 @@ class DiskStandby(DiskReplica):
 
     @override
     async def seal(self) -> None:
-        """Close the connection. A primary that was connected freezes."""
+        """Drop the connection. A primary that was connected suspends I/O."""
         self._primary = self._offer = None
         await self.device.disconnect()
 
     @override
     async def stand_by(self, primary: Replica | None) -> None:
-        """Keep the connection, or connect if both disks are equal."""
+        """Keep the connection, or connect if both disks are in sync."""
         self._primary, self._is_rebuilt = primary, False
         await (self._follow() if primary is not None else self.seal())
 
     @override
     async def fits(self) -> bool:
-        """Return False if there is no whole copy, or if the primary has gone on alone and offers a new one."""
-        if self._is_rebuilt:  # the cluster must learn of each copy, before it orders the next one
+        """Return False if the data are not up to date, or if the primary has continued alone and offers a resync."""
+        if self._is_rebuilt:  # the cluster must learn of each rebuild before it orders the next one
             self._is_rebuilt = False
             return True
         return await self._follow()
 
     async def _follow(self) -> bool:
-        """Connect if that needs no copy. Return False if a copy is needed."""
+        """Connect if no resync is needed. Return False if one is."""
         if self.device.is_outdated():
             await self.terminate()
         position, status = await self._own_position(), self.device.status()
@@ -63,7 +63,7 @@ class DiskStandby(DiskReplica):
 
     @override
     async def rebuild(self, primary: Replica) -> None:
-        """Accept the invitation of the primary, and wait until DRBD has copied what differs."""
+        """Accept the primary's offer, and wait until DRBD has finished the resync."""
         self._primary = None
         await self.terminate()
         try:
@@ -87,7 +87,7 @@ class DiskStandby(DiskReplica):
                 waited_s, most_bytes = 0.0, max(most_bytes, status.differing_bytes)
                 percent = 100 * (most_bytes - status.differing_bytes) // most_bytes
                 self._progress = f"{percent} % of {size_text(most_bytes)}"
-                report_waiting(self.context, "copying")  # DRBD gives up a peer that does not answer
+                report_waiting(self.context, "copying")  # DRBD itself drops an unresponsive peer
             elif (waited_s := waited_s + COPY_LOOK_S) > COPY_BEGINS_S:
                 raise ResourceFailed(self._why_not_connected(primary))
             else:
@@ -96,7 +96,7 @@ class DiskStandby(DiskReplica):
             await self.device.pause(COPY_LOOK_S)
 
     async def _accept(self, primary: Replica) -> None:
-        """Connect by the newest invitation. Before that, prepare the disk for the copy that it needs."""
+        """Prepare the disk for a partial or full resync, and connect with the newest offer."""
         self._pair, device = await self._read_pair(), self.device
         if (invitation := self._invitation_from(primary)) is None or invitation.ancestry is None:
             return
@@ -120,12 +120,12 @@ class DiskStandby(DiskReplica):
         return f"DRBD does not reach {primary.node}; let both nodes accept TCP port {self._offer.port} from each other"
 
     def _invitation_from(self, primary: Replica) -> Invitation | None:
-        """Return the primary's offer of a copy."""
+        """Return the primary's offer of a resync, or None."""
         found = self._pair.invitation if self._pair is not None else None
         is_copy = found is not None and found.ancestry is not None
         return found if found and is_copy and (found.source, found.target) == (primary.address, self._address) else None
 
     @override
     def details(self) -> ReplicaDetails:
-        """Return the progress of a copy."""
+        """Return the progress of a resync."""
         return ReplicaDetails(progress=self._progress)

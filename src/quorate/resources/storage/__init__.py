@@ -1,1 +1,1 @@
-"""The resource types for disks, file systems and shared folders."""
+"""The resource types for disks, file systems and file shares."""

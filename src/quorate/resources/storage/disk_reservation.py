@@ -21,7 +21,7 @@ RESERVATION: Final = PropertyDefinition(
 
 
 async def reserve(context: Context, disk: str, choice: Choice) -> None:
-    """Reserve a disk as the administrator has chosen. Raise ResourceProblem if it may not be used."""
+    """Reserve a disk according to the property `reservation`. Raise ResourceProblem if the disk must not be used."""
     if choice == "off":
         return
     try:
@@ -30,5 +30,5 @@ async def reserve(context: Context, disk: str, choice: Choice) -> None:
         raise CannotComeOnlineAnywhere(str(problem)) from problem
     except CannotReserve as problem:
         if choice == "required":
-            raise MissingForNow(str(problem)) from problem  # a disk can refuse commands while its path returns
+            raise MissingForNow(str(problem)) from problem  # a disk can reject commands while its path recovers
         context.log(f"the disk is used without a reservation: {problem}")

@@ -1,13 +1,13 @@
 """The resource type File System: a file system that moves with its group (behaviours 04 §9.3, Physical Disk).
 
-Only one node may use the disk at a time, because two nodes that write to it would destroy its data. If the lease of a
-node ends, the sentinel forbids every further write at once. But if a machine is silent, nobody knows if it still
-writes. So the group starts elsewhere only after proof that the machine is off (decision 0063).
+Only one node may use the disk at a time, because two writers would corrupt it. When a node's lease expires, the
+sentinel immediately blocks all further writes. But it is unknown whether an unreachable node is still writing. So the
+group fails over only after proof that the node is off (decision 0063).
 
-If the disk supports reservations, it also refuses all writes of other machines by itself (decision 0172).
+If the disk supports reservations, the disk itself also rejects writes from other machines (decision 0172).
 
-Instead of a disk, the file system can be on a server (NFS, SMB, SFTP). The kernel cannot shut such a file system down.
-So when the lease of a node ends, the sentinel unmounts it by force.
+The file system can also be a network file system (NFS, SMB, SFTP). The kernel cannot shut such a file system down, so
+the sentinel force-unmounts it when the lease expires.
 """
 
 from __future__ import annotations
@@ -114,11 +114,11 @@ class FileSystem(ResourceType):
 
     manifest: ClassVar[Manifest] = MANIFEST
     _device = ""
-    """The device that this instance has mounted, or began to mount."""
+    """The device that this instance has mounted, or has started to mount."""
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has the disk, and if the folder can be its mount point."""
+        """Check that this node has the disk, and that the directory can be its mount point."""
         settings = self.read_settings(Settings)
         fault = _mount_point_fault(Path(settings.mount_point))
         words = f"{settings.mount_point} can be the mount point"
@@ -160,7 +160,7 @@ class FileSystem(ResourceType):
             await self.context.mounts.mount(
                 self._device, settings.mount_point, settings.file_system, settings.options, password
             )
-            if not on_server and not is_replicated_device(settings.device):  # a Replicated Disk watches its own disk
+            if not on_server and not is_replicated_device(settings.device):  # a Replicated Disk monitors its own disk
                 fail = partial(self.context.report_failure, "general")
                 await self.context.mounts.watch_disk(self._device, settings.disk_timeout_ms, fail)
         except DeviceMissing as problem:
@@ -172,7 +172,7 @@ class FileSystem(ResourceType):
 
     @override
     async def offline(self) -> None:
-        """Write all data, and unmount the file system. Return when no program uses the disk any more."""
+        """Flush and unmount the file system. Return when no program uses the disk anymore."""
         if self._device:
             try:
                 await self.context.mounts.release(self._device, self.read_settings(Settings).grace_ms)
@@ -182,7 +182,7 @@ class FileSystem(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Forbid every further write at once, and unmount the file system."""
+        """Block all further writes immediately, and unmount the file system."""
         if self._device:
             try:
                 await self.context.mounts.cut(self._device)
@@ -196,12 +196,12 @@ class FileSystem(ResourceType):
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if the file system is mounted and can be written, and the disk is still reserved."""
+        """Return True if the file system is mounted and writable, and the disk is still reserved."""
         return not await self._problem()
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the file system is mounted and can be written, its server answers, and its disk is reserved.
+        """Return True if the file system is mounted and writable, its server responds, and its disk is reserved.
 
         Otherwise, raise ResourceFailed with the reason.
         """
@@ -219,7 +219,7 @@ class FileSystem(ResourceType):
 
 
 def _mount_point_fault(folder: Path) -> str:
-    """Return why a file system should not be mounted on a folder. A missing folder is created before the mount."""
+    """Return why a directory is unsuitable as a mount point, or "". A missing one is created before the mount."""
     if folder == Path("/"):
         return "it is the root folder of the node; choose a folder such as /srv/data"
     if is_in_fstab(str(folder)):
@@ -229,7 +229,7 @@ def _mount_point_fault(folder: Path) -> str:
             folder = Path(location.path)
         if folder.is_mount() or not any(folder.iterdir()):
             return ""
-    except (UnsafePath, FileNotFoundError):  # the check of all paths reports a link
+    except (UnsafePath, FileNotFoundError):  # the general path check reports a symlink
         return ""
     except OSError as problem:
         return f"{problem.strerror}".lower()

@@ -1,11 +1,11 @@
 """The resource type LVM Volume Group: logical volumes on shared disks, which move with their group.
 
-LVM writes the *system ID* of a machine into a volume group. Then LVM on all other machines does not use this volume
-group, not even when they boot. `online` replaces the system ID of the former owner. This is a label and no protection:
-the group of the resource starts elsewhere only after proof that the former owner is off (decisions 0063 and 0172).
+LVM records a machine's *system ID* in a volume group. LVM on all other machines then ignores the volume group, even at
+boot. `online` replaces the previous owner's system ID. That is only a label, not fencing: the resource's group fails
+over only after proof that the previous owner is off (decisions 0063 and 0172).
 
-A tag in the volume group says that it belongs to this resource. Without the tag, a volume group may belong to a machine
-outside of the cluster, or contain the root file system of this node. So the first start is careful.
+A tag marks the volume group as belonging to this resource. Without it, the volume group may belong to a machine outside
+the cluster, or hold this node's root file system. So the first start runs extra checks.
 """
 
 from __future__ import annotations
@@ -36,10 +36,9 @@ CALL_LIMIT_MS: Final = 60_000
 PROGRAM_MISSING: Final = 127
 
 QUIET_LAYOUTS: Final = frozenset({"linear", "striped"})
-"""Logical volumes that write only if a program writes. Others also write by themselves, for example to compare copies.
+"""The LV layouts that write only when a program does. Others also write on their own, for example to sync mirrors.
 
-At the end of a lease, logical volumes stay active. So only quiet ones may be active.
-"""
+Logical volumes stay active when a lease expires, so only these layouts may be activated."""
 
 REPORT: Final = (
     *("fullreport", "--foreign", "--reportformat", "json"),
@@ -106,7 +105,7 @@ class _Volume(msgspec.Struct, frozen=True):
 
 
 class _Report(msgspec.Struct, frozen=True):
-    """The description of a volume group by LVM."""
+    """LVM's report on one volume group."""
 
     vg: tuple[_Group]
     pv: tuple[_Disk, ...] = ()
@@ -140,7 +139,7 @@ class LvmVolumeGroup(ResourceType):
 
     manifest: ClassVar[Manifest] = MANIFEST
     _group = ""
-    """The volume group that this instance has activated, or began to activate."""
+    """The volume group that this instance has activated, or has started to activate."""
     _disks: tuple[str, ...] = ()
     _own_id = ""
     """The system ID of this node."""
@@ -151,7 +150,7 @@ class LvmVolumeGroup(ResourceType):
         await self.terminate()
         settings = self.read_settings(Settings)
         name, report = settings.volume_group, await self._read(settings.volume_group)
-        # LVM needs no settings for this. If the machine has a system ID, people can also use LVM on the owner.
+        # This needs no LVM configuration. If the machine has a system ID, administrators can also use LVM on the owner.
         configured = (await self._call("systemid")).output.partition("system ID:")[2].strip()
         self._own_id = configured or f"quorate-{os.uname().nodename}"
         tag = f"quorate-{self.context.resource_id}"
@@ -163,7 +162,7 @@ class LvmVolumeGroup(ResourceType):
         for disk in self._disks:
             await reserve(self.context, disk, settings.reservation)
         if report.system_id != self._own_id:
-            # If another node has replaced the system ID in the meantime, LVM refuses this command.
+            # If another node has replaced the system ID in the meantime, LVM rejects this command.
             await self._change("vgchange", "--yes", "--systemid", self._own_id, name, former_id=report.system_id)
         if is_new:
             if report.vg[0].vg_autoactivation:
@@ -178,7 +177,7 @@ class LvmVolumeGroup(ResourceType):
             self.context.log(f"only linear and striped logical volumes are activated, but not {words}", level="warning")
 
     async def _claim(self, report: _Report) -> None:
-        """Raise ResourceProblem unless the disks are free for this resource. LVM calls a missing disk `[unknown]`."""
+        """Claim the disks for this resource, or raise ResourceProblem. LVM lists a missing disk as `[unknown]`."""
         try:
             await self.context.mounts.claim([disk.pv_name for disk in report.pv if disk.pv_name.startswith("/")])
         except DeviceMissing as problem:
@@ -189,7 +188,7 @@ class LvmVolumeGroup(ResourceType):
             raise ResourceFailed(str(problem)) from problem
 
     def _check_first_use(self, settings: Settings, report: _Report) -> None:
-        """Raise ResourceProblem if the volume group may be in use without the cluster."""
+        """Raise ResourceProblem if the volume group may be in use outside the cluster."""
         name = settings.volume_group
         if report.system_id not in ("", self._own_id, settings.former_system_id):
             raise CannotComeOnlineHere(  # the machine may be another node, where the group can start
@@ -215,8 +214,7 @@ class LvmVolumeGroup(ResourceType):
     async def terminate(self) -> None:
         """Deactivate the logical volumes.
 
-        At the end of a lease, they stay active. But nothing writes to them any more, and the next `online` deactivates
-        them.
+        If the lease has expired, they stay active. But nothing writes to them, and the next `online` deactivates them.
         """
         try:
             await self.offline()
@@ -255,7 +253,7 @@ class LvmVolumeGroup(ResourceType):
         return msgspec.json.decode(end.output, type=_Answer).report[0]
 
     async def _change(self, command: Literal["vgchange", "lvchange"], *words: str, former_id: str = "") -> None:
-        """Change the volume group as the machine with the system ID of this node. Raise ResourceFailed."""
+        """Run an LVM command under this node's system ID. Raise ResourceFailed."""
         settings = f'global/system_id_source="lvmlocal" local/system_id="{self._own_id}" activation/monitoring=0'
         if former_id:
             settings += f' local/extra_system_ids=["{former_id}"]'
@@ -264,7 +262,7 @@ class LvmVolumeGroup(ResourceType):
             raise ResourceFailed(f"{command} {' '.join(words)} {end.words}: {' '.join(end.output.split())}")
 
     async def _call(self, *words: str, with_errors: bool = False) -> CallEnd:
-        """Run LVM in a sandbox of its own, which ends with the lease."""
+        """Run LVM in a temporary sandbox, which is killed if the lease expires."""
         program = Program(
             arguments=shell_command(LVM if with_errors else QUIET_LVM, *words), user="", uses_cluster=False
         )

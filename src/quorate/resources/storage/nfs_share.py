@@ -1,10 +1,10 @@
-"""The resource type NFS Share: a folder that clients mount by NFS 4 (behaviours 04 §9.3).
+"""The resource type NFS Share: a directory that is exported over NFSv4 (behaviours 04 §9.3).
 
-The server is nfs-ganesha, a program in user space. It ends with its sandbox, so its disk can be unmounted at once. The
-kernel's own server would stay after every process of the resource.
+The server is nfs-ganesha, which runs in user space. It is killed with its sandbox, so its disk can be unmounted
+immediately. The kernel's NFS server would outlive every process of the resource.
 
-The server writes on the disk which clients have open files. After a failover, it gives these clients some time to claim
-their files and locks again. In this grace period, nobody can open other files.
+The server records on the disk which clients have open files. After a failover, it gives them a grace period to reclaim
+their files and locks. During that period, no other files can be opened.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 _NULL_CALL: Final = struct.pack(">10I", 1, 0, 2, 100_003, 4, 0, 0, 0, 0, 0)
-"""A remote procedure call without effect: procedure 0 of program 100003 (NFS), version 4 (RFC 5531, RFC 7530)."""
+"""The NULL RPC: procedure 0 of program 100003 (NFS), version 4 (RFC 5531, RFC 7530)."""
 _LAST_FRAGMENT: Final = 0x8000_0000
 
 SQUASH: Final = {"root": "root_squash", "all": "all_squash", "none": "no_root_squash"}
@@ -91,7 +91,7 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 class NfsShare(SharedFolder):
-    """A resource that consists of one NFS server with one folder."""
+    """A resource that consists of one NFS server with one export."""
 
     manifest: ClassVar[Manifest] = MANIFEST
     packages: ClassVar[tuple[str, ...]] = ("nfs-ganesha", "nfs-ganesha-vfs")
@@ -106,9 +106,9 @@ class NfsShare(SharedFolder):
     def _configuration(self, state: str) -> str:
         settings = self.read_settings(Settings)
         access = "RO" if settings.read_only else "RW"
-        # Clients recognise their server by its name. So it is the same on every node.
+        # Clients identify their server by this name, so it is the same on every node.
         name = self.context.resource_id
-        # Clients renew their lease in time if they have at most two thirds of the grace period.
+        # With an NFS lease of two thirds of the grace period, clients renew it in time.
         return f"""NFS_CORE_PARAM {{
   Protocols = 4; NFS_Port = {settings.port}; {_bind_setting(settings.address)}
   Enable_NLM = false; Enable_RQUOTA = false; Enable_UDP = false; {_flusher_setting()}
@@ -135,16 +135,16 @@ EXPORT {{
 
 
 def _flusher_setting() -> str:
-    """Return the setting without which nfs-ganesha 6 ends in a container, or an empty text for older releases."""
+    """Return the setting without which nfs-ganesha 6 exits in a container, or "" for older releases."""
     name, program = "allow_set_io_flusher_fail", shutil.which("ganesha.nfsd")
     return f"{name} = true;" if program and name.encode() in Path(program).read_bytes() else ""
 
 
 def _bind_setting(address: str) -> str:
-    """Return the setting that lets the server use only this address, or an empty text for all addresses.
+    """Return the setting that binds the server to this address, or "" for all addresses.
 
-    If the kernel has IPv6, nfs-ganesha ignores an IPv4 address that is not written as an IPv6 address. It accepts such
-    an address only on a node with any IPv6 address.
+    If the kernel has IPv6, nfs-ganesha ignores an IPv4 address unless it is written as an IPv4-mapped IPv6 address. It
+    accepts such an address only if the node has at least one IPv6 address.
     """
     if not address:
         return ""

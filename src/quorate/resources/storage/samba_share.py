@@ -1,7 +1,7 @@
-"""The resource type Samba Share: a folder that clients use by SMB, as Windows does (behaviours 04 §9.3).
+"""The resource type Samba Share: a directory that is shared over SMB (behaviours 04 §9.3).
 
-The names and passwords of the clients are a secret property, so every node has them. Each name must also be a user of
-the node, because the files on the disk belong to users.
+The clients' user names and passwords are a secret property, so every node has them. Each name must also be a system
+user on the node, because the files on the disk are owned by users.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ ADD_USERS: Final = read_script(__file__, "add-samba-users")
 
 _HEADER: Final = struct.pack("<4sHHIHHIIQIIQ16s", b"\xfeSMB", 64, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, bytes(16))
 _NEGOTIATION: Final = _HEADER + struct.pack("<HHHHI16sQHH", 36, 2, 1, 0, 0, bytes(16), 0, 0x0202, 0x0210)
-"""Asks the server which version of SMB it wants to use (MS-SMB2 §2.2.3)."""
+"""An SMB2 NEGOTIATE request (MS-SMB2 §2.2.3)."""
 
 MANIFEST: Final = Manifest(
     name="samba_share",
@@ -96,7 +96,7 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 class SambaShare(SharedFolder):
-    """A resource that consists of one SMB server with one folder."""
+    """A resource that consists of one SMB server with one share."""
 
     manifest: ClassVar[Manifest] = MANIFEST
     packages: ClassVar[tuple[str, ...]] = ("samba",)
@@ -127,8 +127,8 @@ class SambaShare(SharedFolder):
             "load printers = no",
             "printcap name = /dev/null",
             "disable spoolss = yes",
-            "usershare max shares = 0",  # on Debian, the users of the group sambashare could add shares
-            # Without this, everybody could ask for the names of the users.
+            "usershare max shares = 0",  # on Debian, members of the group sambashare could add shares
+            # Without this, anyone could enumerate the user names.
             "map to guest = bad user" if settings.guests else "restrict anonymous = 2",
             f"private dir = {state}",
             f"state directory = {state}",
@@ -137,11 +137,11 @@ class SambaShare(SharedFolder):
             f"ncalrpc dir = {self._run_folder}/rpc",
         ]
         if settings.address:
-            # With a length, Samba also accepts an address that the node does not have yet.
+            # With a prefix length, Samba also accepts an address that the node does not have yet.
             length = 8 if ipaddress.ip_address(settings.address).version == 4 else 16
             lines += ["bind interfaces only = yes", f"interfaces = {settings.address}/{length}"]
         if settings.clients:
-            # The list of the share counts only after the login. The health check comes from the server's own address.
+            # The share's own list applies only after login. The health check comes from the server's own address.
             lines.append(f"hosts allow = {' '.join(settings.clients)} {settings.address}")
         lines += [
             f"[{settings.share_name}]",

@@ -1,11 +1,11 @@
-"""The base of resource types that let clients use a folder of a shared disk, by a server of their own.
+"""The base class of resource types that export a directory of a shared disk through a dedicated server.
 
-The server starts before the group has its address, and ends after it. So a client that reaches the address always finds
-the server. Everything that the server must remember lies on the disk of the folder, and moves with it. The
-configuration does not: a client of NFS can reach every file of the disk that its user may use, and the servers run as
+The server starts before the group has its virtual IP, and stops after the address is removed. So a client that reaches
+the address always finds the server. The server's persistent state is on the shared disk, and moves with it. Its
+configuration is not: an NFS client can reach every file on the disk that its user may access, and the servers run as
 root.
 
-If a server may use only the address of its group, several groups of one node can have the same port.
+If each server binds only its group's address, several groups on one node can use the same port.
 """
 
 from __future__ import annotations
@@ -36,19 +36,18 @@ from quorate.sdk.facilities import CannotStart, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 STATE_FOLDER: Final = ".quorate"
-"""The folder with the data of all servers, in the top folder of the disk."""
+"""The directory, at the root of the disk, that holds the state of all servers."""
 RUN_FOLDER: Final = Path("/run/quorate/shares")
-"""Has a folder for each server, with its configuration and files about the present connections.
+"""The parent of one directory per server, with its configuration and its state for current connections.
 
-Only root can enter it, because a user who can read a file of Samba can lock it, and so block the server.
-"""
+Only root can enter it, because a user who can read one of Samba's files can lock it, and so block the server."""
 CONFIGURATION: Final = "server.conf"
 DISK_LIMIT_S: Final = 30.0
 START_LIMIT_MS: Final = 60_000
 STOP_GRACE_MS: Final = 5_000
 ANSWER_LIMIT_S: Final = 5.0
 PROGRAM_MISSING: Final = 127
-"""The exit code of a shell that does not find a program."""
+"""The shell's exit code for "command not found"."""
 
 SCRIPT: Final = read_script(__file__, "start-share")
 
@@ -75,34 +74,34 @@ ADDRESS: Final = PropertyDefinition(
 
 
 class SharedFolder(SandboxedService):
-    """A resource that consists of one server for one folder."""
+    """A resource that consists of one file server for one directory."""
 
     packages: ClassVar[tuple[str, ...]]
-    """The packages of the server."""
+    """The Debian packages that contain the server."""
     messages: ClassVar[str]
-    """The commands of `sed` that select the server's messages for the cluster log."""
+    """The sed script that selects the server's messages for the cluster log."""
     question: ClassVar[bytes]
-    """A request that every client may send."""
+    """The health check request, which any client may send."""
     is_dual_stack: ClassVar[bool] = False
     """True if the server has one socket for IPv4 and IPv6."""
     preparation: ClassVar[ShellScript | None] = None
-    """Shell commands that run before the server. They find the path of its configuration in CONFIGURATION."""
+    """Shell commands that run before the server. `$CONFIGURATION` is the path of its configuration file."""
 
     @abstractmethod
     def _configuration(self, state: str) -> str:
-        """Return the configuration of the server. `state` is the folder for everything that it must remember."""
+        """Return the server's configuration. `state` is the directory for its persistent state."""
 
     @abstractmethod
     def _command(self, configuration: str) -> tuple[str, ...]:
         """Return the command that runs the server in the foreground. `configuration` is the path of its file."""
 
     async def _environment(self) -> dict[str, str]:
-        """Return additional environment variables for the preparation."""
+        """Return additional environment variables for `preparation`."""
         return {}
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check that no other program has the port, such as the server of the distribution."""
+        """Check that no other program, such as the distribution's own server, uses the port."""
         return (await self._wanted_ports().node_check(),)
 
     @override
@@ -144,13 +143,13 @@ class SharedFolder(SandboxedService):
 
     @override
     async def terminate(self) -> None:
-        """Kill the server, and delete its configuration and its files about connections."""
+        """Kill the server, and delete its configuration and connection state."""
         await super().terminate()
         await in_thread(lambda: shutil.rmtree(self._run_folder, ignore_errors=True))
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server answers. Before the group has its address, the server only has to wait for it."""
+        """Return True if the server responds. Until the group has its address, the server only has to be listening."""
         if self._sandbox is None:
             return False
         if not self._sandbox.running:
@@ -176,7 +175,7 @@ class SharedFolder(SandboxedService):
         return ServerPorts(hosts, port, dual_stack=self.is_dual_stack)
 
     def _require_usable_address(self) -> None:
-        """Raise CannotComeOnlineHere if the server could not wait for clients."""
+        """Raise CannotComeOnlineHere if the server could not bind its address."""
         host, port = self._endpoint
         match bind_error(host if self.context.properties["address"] else ALL_IPV4, port):
             case 0:
@@ -191,7 +190,7 @@ class SharedFolder(SandboxedService):
                 raise CannotComeOnlineHere(f"the server cannot use {host} port {port}: {os.strerror(code)}")
 
     def _can_be_reached(self) -> bool:
-        """Return True if this node has the address of the server."""
+        """Return True if this node has the server's address."""
         host, port = self._endpoint
         with socket.socket(_family(host), socket.SOCK_DGRAM) as asked:
             try:
@@ -201,7 +200,7 @@ class SharedFolder(SandboxedService):
             return str(asked.getsockname()[0]) == host
 
     async def _ask(self) -> str:
-        """Send a request to the server. Return why there was no answer, or an empty text."""
+        """Send the health check request. Return why there was no response, or ""."""
         if not self._can_be_reached():
             return ""
         try:
@@ -224,7 +223,7 @@ class SharedFolder(SandboxedService):
         return RUN_FOLDER / self.context.resource_id
 
     async def _write_configuration(self) -> str:
-        """Make the server's folder on the disk, and write its configuration. Return the path of this file."""
+        """Create the server's state directory on the disk, and write its configuration. Return that file's path."""
         folder = str(self.context.properties["folder"])
         try:
             return await DiskWork(f"the disk of {folder}", DISK_LIMIT_S).run(lambda: self._write_beside(Path(folder)))
@@ -232,7 +231,7 @@ class SharedFolder(SandboxedService):
             raise ResourceFailed(f"the configuration of the server cannot be written: {problem}") from problem
 
     def _write_beside(self, folder: Path) -> str:
-        # Only on a new disk: if data are missing, clients must not get an empty folder in their place.
+        # Only on a new disk: if data are missing, clients must not see an empty directory instead.
         if _is_empty_disk(folder.parent):
             folder.mkdir(exist_ok=True)
         if not folder.is_dir():

@@ -1,1 +1,1 @@
-"""Archive, backups and restores with pgBackRest, and the adoption of other data (decisions 0250 and 0251)."""
+"""WAL archiving, backup and restore with pgBackRest, and adoption of other data (decisions 0250 and 0251)."""

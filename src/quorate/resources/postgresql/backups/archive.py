@@ -1,4 +1,4 @@
-"""Compares the archive with the history of a primary, and archives the files that it lacks."""
+"""Compares the WAL archive with a primary's timeline history, and archives missing files."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ GONE: Final = 200
 
 
 class PrimaryLog(LocalValue, kw_only=True):
-    """The log of a primary at one moment."""
+    """A snapshot of a primary's WAL state."""
 
     data: str
     history: History
@@ -31,11 +31,11 @@ class PrimaryLog(LocalValue, kw_only=True):
     end: int
     file_bytes: int
     waiting: frozenset[str]
-    """The files that the server itself will archive."""
+    """The WAL segments that the server's own archiver has yet to archive."""
 
 
 def read_log(row: Row) -> PrimaryLog:
-    """Read the answer to PRIMARY_LOG."""
+    """Parse the result row of `PRIMARY_LOG`."""
     data, timeline, end, file_bytes, history, waiting = row
     return PrimaryLog(
         data=data,
@@ -48,7 +48,7 @@ def read_log(row: Row) -> PrimaryLog:
 
 
 async def foreign_timeline(repository: Repository, database: Database, log: PrimaryLog) -> int:
-    """Return the highest timeline that another copy of this database has archived, or 0 if none is recognised."""
+    """Return the highest timeline that a diverged copy of this database has archived, or 0 if none is detected."""
     timelines, own = await repository.timelines(database), log.history
     if (newest := max(timelines, default=0)) > own.timeline:
         return newest
@@ -73,7 +73,7 @@ async def _has_same_branch(repository: Repository, database: Database, own: Hist
 
 
 async def add_history_files(repository: Repository, database: Database, log: PrimaryLog, first: int) -> None:
-    """Archive the missing history files from the timeline `first` on. PostgreSQL archives each of them only once."""
+    """Archive the missing timeline history files from `first` on. PostgreSQL archives each of them only once."""
     archived = await repository.archived(database)
     for timeline in range(max(first, 2), log.history.timeline + 1):
         if file_name(timeline) not in archived:
@@ -81,7 +81,7 @@ async def add_history_files(repository: Repository, database: Database, log: Pri
 
 
 async def fill_gaps(repository: Repository, log: PrimaryLog, backup: Backup) -> list[str]:
-    """Archive the missing WAL files since a backup. Return those that this node does not have any more."""
+    """Archive the WAL segments that are missing since a backup. Return those that this node no longer has."""
     lost = list[str]()
     needed = (name for name in log.history.files(backup.begin, log.end, log.file_bytes) if name not in log.waiting)
     for folder, names in groupby(needed, lambda name: name[:16]):

@@ -1,4 +1,4 @@
-"""What the resource calls for its backups. Long work runs in tasks, so that it never delays a failover."""
+"""The resource's entry point for backups. Long operations run in background tasks, so they never delay a failover."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ from quorate.sdk.resource_type import Context, Json, ResourceFailed, ResourcePro
 
 FIRST_PAUSE_S: Final = 5.0
 LONGEST_PAUSE_S: Final = 1800.0
-"""The pause after a failure doubles up to this time."""
+"""The backoff after a failure doubles up to this value."""
 OVERDUE_S: Final = 24 * 3600.0
 LATE_FILE_S: Final = 300
 WATCH_S: Final = 10.0
-"""Seconds between two looks of a replica that does not write to the repository."""
+"""The check interval on a replica that does not write to the repository."""
 VERIFY_AGAIN_S: Final = 6 * 3600.0
 OWN_SESSION: Final = "application_name=quorate-backups"
 NEEDS_RESTART: Final = (
@@ -55,7 +55,7 @@ GROUP BY last_failed_time, last_archived_time"""  # noqa: S608 - all words are o
 
 
 def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:
-    """Return True if no verification has passed since the last scheduled time, and none was just tried."""
+    """Return True if no verification has succeeded since the last scheduled time, and none was tried recently."""
     if not schedule or (due_s := last_time_s(schedule, wall_s)) <= record.verified_s:
         return False
     tried_s = max(record.verify_began_s, record.verify_failed_s)
@@ -63,7 +63,7 @@ def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> b
 
 
 class Backups:
-    """The backups of one replica. `settings` returns the present properties."""
+    """Manages the backups of one replica. `settings` returns the current properties."""
 
     def __init__(self, context: Context, folders: Folders, server: Server, settings: Callable[[], Settings]) -> None:
         self.other_data = OtherData(folders, server)
@@ -79,13 +79,13 @@ class Backups:
 
     @property
     def times(self) -> BackupTimes | None:
-        """Return when the last backup was made and verified. Return None without backups, or if that is not known."""
+        """Return when the last backup was taken and verified, or None if backups are off or the times are unknown."""
         record = self._record.value if self._settings().backup_options else None
         return None if record is None else BackupTimes(backup_s=record.backup_s, verified_s=record.verified_s)
 
     @property
     def problem(self) -> str:
-        """Return what people must know about the backups."""
+        """Return the backup problems that the administrator should know about, or ""."""
         if not self._settings().backup_options:
             return ""
         if not self._is_primary:
@@ -105,7 +105,7 @@ class Backups:
         return "; ".join(filter(None, problems))
 
     async def before_promotion(self) -> None:
-        """Let the archiver wait for the proof that it may write. A failure is for `step` to report."""
+        """Pause the archiver until this primary is confirmed as the repository's writer. `step` reports any failure."""
         await self._stop_work()
         self._is_primary = True
         with contextlib.suppress(ResourceProblem):
@@ -114,7 +114,7 @@ class Backups:
             await self._repository.let_archiver("wait")
 
     async def _configure(self) -> None:
-        # The server keeps its port and its folder until it restarts.
+        # The server keeps its port and data directory until it restarts.
         running = self._server.settings
         wanted = replace(self._settings(), port=running.port, data_folder=running.data_folder, user=running.user)
         await self._repository.configure(wanted if self._server.running else self._settings(), self._before_change)
@@ -122,14 +122,14 @@ class Backups:
     async def _before_change(self) -> None:
         await self._stop_work()
         if self._settings().backup_options != self._repository.settings.backup_options:
-            await cancel(*self._jobs.running("restore"))  # it would go on with the WAL of another repository
+            await cancel(*self._jobs.running("restore"))  # it would continue with another repository's WAL
 
     @property
     def _is_idle(self) -> bool:
         return self._work is None or self._work.done()
 
     async def watch(self) -> None:
-        """Begin what a replica must do now that is not primary. A stopped one starts no program."""
+        """Start a standby's periodic repository check if it is due. For a stopped standby, run no programs."""
         if self._settings().backup_options and self._is_idle and running_time_s() >= self._due_s:
             try:
                 if runs := self._server.running:
@@ -139,14 +139,14 @@ class Backups:
             self._due_s, self._work = running_time_s() + WATCH_S, start_task(self._watch(runs=runs), "backup check")
 
     async def _watch(self, *, runs: bool) -> None:
-        with contextlib.suppress(ResourceProblem):  # the status reports a silent database or disk anyway
+        with contextlib.suppress(ResourceProblem):  # the status already reports an unresponsive store or disk
             record = await self._record.follow()
             if runs:
                 await self._check.look(record)
                 await self._restores.tidy()
 
     async def step(self) -> None:
-        """Begin what a primary must do now."""
+        """Start any backup work that is due on a primary."""
         if not self._settings().backup_options:
             return await self._stop_work()
         try:
@@ -182,7 +182,7 @@ class Backups:
         return wrong[0].reason if wrong else ""
 
     async def _ask(self, statement: str) -> Row:
-        """Query the primary from a task. The usual session may be busy."""
+        """Query the primary on a separate connection, because the main one may be busy."""
         try:
             return (await self._server.query(statement, kind=OWN_SESSION))[0]
         except QueryFailed as problem:
@@ -192,7 +192,7 @@ class Backups:
 
     async def _keep(self, keeper: Keeper) -> None:
         pause_s, self._pause_s = self._pause_s, min(2 * self._pause_s, LONGEST_PAUSE_S if keeper.writes else WATCH_S)
-        with contextlib.suppress(ResourceProblem):  # the next restore reports that
+        with contextlib.suppress(ResourceProblem):  # the next restore reports the error
             await self._restores.tidy()
         try:
             await keeper.work()
@@ -212,22 +212,25 @@ class Backups:
         self._check = StandbyCheck(self._repository)
 
     async def stop_primary(self) -> None:
-        """End the work of a primary. A restore goes on."""
+        """Cancel the primary's backup work. A running restore continues."""
         self._is_primary = False
         await self._stop_work()
 
     async def stop_all(self) -> None:
-        """End everything."""
+        """Cancel all backup work, including restores."""
         await cancel(*self._jobs.running())
         await self.stop_primary()
 
     async def before_rebuild(self) -> None:
-        """Delete what an interrupted restore has left. In the folder of a tablespace, it would prevent a new copy."""
-        with contextlib.suppress(ResourceProblem):  # the copy names a folder that is in its way
+        """Delete the leftovers of interrupted restores. In a tablespace directory, they would block a base backup."""
+        with contextlib.suppress(ResourceProblem):  # the rebuild reports any directory that is in its way
             await wait_with_progress(self._context, "deleting unfinished restores", self._restores.tidy())
 
     async def copy(self, ask: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool) -> bool:
-        """Fill the empty data folder from a backup, if that is possible. `ask` asks the primary."""
+        """Seed the empty data directory from a backup.
+
+        Return False if that is impossible. `ask` queries the primary.
+        """
         if (primary := await ask()) is None:
             return False
         try:
@@ -243,7 +246,7 @@ class Backups:
         return True
 
     async def job(self, body: Json) -> Json:
-        """Begin the job of a person, unless it has begun. Return its state at once. Raise ResourceProblem."""
+        """Start a user-requested job (idempotent), and return its state immediately. Raise ResourceProblem."""
         request = msgspec.convert(body, DatabaseJobRequest)
         if not re.fullmatch("[a-z0-9]{1,32}", request.id):
             raise ResourceFailed("the id of a job must have 1 to 32 small letters and digits")
@@ -298,7 +301,7 @@ class Backups:
         return DatabaseJob(backups=tuple(one.shown for one in catalog.backups))
 
     async def _archive(self, request: DatabaseJobRequest) -> DatabaseJob:
-        """Archive all commits. Do nothing without a primary, or if the repository never had its commits."""
+        """Archive all commits. Do nothing on a standby, or if this resource has never written to the repository."""
         if not self._is_primary or self._trouble == NEEDS_RESTART:
             return DatabaseJob()
         self._jobs.note(request.id, "archiving the newest commits")
@@ -328,7 +331,7 @@ class Backups:
     async def _verify(self, request: DatabaseJobRequest) -> DatabaseJob:
         """Restore the newest backup up to a new restore point. Later WAL could create a tablespace that is in use."""
         keeper, say, location = self._primary(), partial(self._jobs.note, request.id), self._repository.location
-        if keeper.backups:  # its load may cause a failover, and must not do so again on the next primary
+        if keeper.backups:  # the load may cause a failover, and must not cause another on the next primary
             await self._record.change(location, verify_began_s=now_s())
         try:
             say("archiving the newest commits")

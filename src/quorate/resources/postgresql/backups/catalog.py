@@ -1,4 +1,4 @@
-"""Reads what a repository contains, and decides which backups and files belong to the history of a database."""
+"""Parses a repository's contents, and determines which backups and WAL segments belong to a timeline history."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ class Database(LocalValue, kw_only=True):
     data: str
     version: str
     archive: str
-    """The name of its folder in the archive."""
+    """The name of its directory in the archive."""
     newest_file: str = ""
-    """The file of the log with the highest name."""
+    """The name of the highest archived WAL segment."""
 
 
 class Backup(LocalValue, kw_only=True):
-    """One backup. `begin` and `end` are places in the log."""
+    """One backup. `begin` and `end` are its start and stop LSNs."""
 
     shown: DatabaseBackup
     database: Database
@@ -33,57 +33,57 @@ class Backup(LocalValue, kw_only=True):
     end: int
     has_damaged_pages: bool = False
     tablespaces: Mapping[int, str] = {}
-    """The folder of each tablespace, by its number. pgBackRest lists them only if it is asked for one backup."""
+    """The directory of each tablespace, by OID. pgBackRest lists them only when queried for a single backup."""
 
 
 class Catalog(LocalValue):
-    """The content of a stanza, the oldest first. It has no databases if the stanza does not exist."""
+    """The contents of a stanza, oldest first. It has no databases if the stanza does not exist."""
 
     databases: tuple[Database, ...] = ()
     backups: tuple[Backup, ...] = ()
 
 
 class History(LocalValue):
-    """A timeline, and the places at which its ancestors end."""
+    """A timeline, and the LSN at which each of its ancestors ends."""
 
     timeline: int
     earlier: Mapping[int, int]
 
     def contains(self, backup: Backup) -> bool:
-        """Return True if the log of this timeline continues a backup."""
+        """Return True if the backup lies on this timeline's history."""
         timeline = backup.shown.timeline
         end = backup.end if timeline == self.timeline else self.earlier.get(timeline, -1)
         return self.begin(timeline) <= backup.end <= end
 
     def begin(self, timeline: int) -> int:
-        """Return the place at which this timeline or one of its ancestors begins."""
+        """Return the LSN at which this timeline or one of its ancestors starts."""
         return max((end for earlier, end in self.earlier.items() if earlier < timeline), default=0)
 
     def files(self, begin: int, end: int, file_bytes: int) -> Iterator[str]:
-        """Yield the names of the files with the log from `begin` on, without the file that contains `end`."""
+        """Yield the names of the WAL segments from `begin` up to, but excluding, the one that contains `end`."""
         for number in range(begin // file_bytes, end // file_bytes):
             ancestors = (timeline for timeline, last in sorted(self.earlier.items()) if number < last // file_bytes)
             yield file_of(next(ancestors, self.timeline), number * file_bytes, file_bytes)
 
 
 def file_of(timeline: int, place: int, file_bytes: int) -> str:
-    """Return the name of the file that contains a place of the log."""
+    """Return the name of the WAL segment that contains an LSN."""
     return f"{timeline:08X}{place >> 32:08X}{(place & 0xFFFFFFFF) // file_bytes:08X}"
 
 
 def begin_of(file: str, file_bytes: int) -> int:
-    """Return the first place in a file of the log."""
+    """Return the first LSN of a WAL segment."""
     return (int(file[8:16], 16) << 32) + int(file[16:24], 16) * file_bytes
 
 
 def read_history(timeline: int, text: str) -> History:
-    """Read the history file of a timeline."""
+    """Parse a timeline history file."""
     lines = (line.split() for line in text.splitlines())
     return History(timeline, {int(one[0]): log_place(one[1]) for one in lines if len(one) > 1 and one[0].isdigit()})
 
 
 def read_catalog(text: str) -> Catalog:
-    """Read the output of `pgbackrest info` for one stanza. Raise ResourceFailed."""
+    """Parse the output of `pgbackrest info` for one stanza. Raise ResourceFailed."""
     try:
         (stanza,) = msgspec.json.decode(text)
         if stanza["status"]["code"] == 99:
@@ -103,7 +103,7 @@ def read_catalog(text: str) -> Catalog:
                 shown=DatabaseBackup(
                     name=one["label"],
                     kind={"incr": "incremental", "diff": "differential"}.get(one["type"], one["type"]),
-                    ended_s=one["timestamp"]["stop"] + 1.0,  # pgBackRest drops the fraction
+                    ended_s=one["timestamp"]["stop"] + 1.0,  # pgBackRest truncates to whole seconds
                     version=databases[one["database"]["id"]].version,
                     timeline=int(one["archive"]["stop"][:8], 16),
                     size_bytes=one["info"]["size"],
@@ -116,7 +116,7 @@ def read_catalog(text: str) -> Catalog:
                 tablespaces={int(space["oid"]): space["destination"] for space in one.get("tablespace") or ()},
             )
             for one in stanza["backup"]
-            if one["archive"]["stop"] and "lsn" in one  # not those of a stopped server
+            if one["archive"]["stop"] and "lsn" in one  # skip offline backups
         )
     except (ValueError, KeyError, TypeError, IndexError) as problem:
         raise ResourceFailed(f"pgBackRest has not listed its backups: {' '.join(text.split())}") from problem

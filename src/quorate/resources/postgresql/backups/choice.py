@@ -1,4 +1,4 @@
-"""Chooses the backup and the timeline of a restore. By default, it follows the group's own history (decision 0294)."""
+"""Chooses the backup and timeline for a restore. By default, it follows the group's own history (decision 0294)."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ NO_SUBSCRIPTIONS: Final = "max_logical_replication_workers"
 
 
 class Choice(LocalValue, kw_only=True):
-    """Where a restore begins, and which timeline it follows."""
+    """The backup from which a restore starts, and the timeline that it follows."""
 
     backup: Backup
     history: History
     is_former_database: bool
     is_copy: bool
-    """True if the backup is that of another resource, as in a rehearsal."""
+    """True if the backup belongs to another resource, as in a rehearsal."""
     warnings: tuple[str, ...]
 
 

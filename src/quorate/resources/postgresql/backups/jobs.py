@@ -1,4 +1,4 @@
-"""Runs long jobs in tasks, and keeps their results for the clients that ask again."""
+"""Runs long jobs as background tasks, and keeps their results for clients that poll."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ CANCEL_TIMEOUT_S: Final = 1.0
 
 
 class Jobs:
-    """The jobs of one replica, by their ids."""
+    """The backup and restore jobs of one replica, by id."""
 
     def __init__(self) -> None:
         self._states: dict[str, DatabaseJob] = {}
@@ -24,7 +24,7 @@ class Jobs:
         self._tasks: dict[asyncio.Task[None], str] = {}
 
     def __contains__(self, name: str) -> bool:
-        """Return True if this job has begun."""
+        """Return True if this job has been started."""
         return name in self._states
 
     def running(self, *actions: str) -> list[asyncio.Task[None]]:
@@ -32,21 +32,24 @@ class Jobs:
         return [task for task, action in self._tasks.items() if action in actions or not actions]
 
     async def start(self, name: str, action: str, work: Callable[[], Awaitable[DatabaseJob]]) -> None:
-        """Begin a job."""
+        """Start a job in a background task."""
         task = start_task(self._finish(name, work), action)
         self._tasks[task], self._states[name] = action, DatabaseJob()
         task.add_done_callback(self._tasks.pop)
         for old in [name for name, job in self._states.items() if job.is_done][:-JOBS_KEPT]:
             del self._states[old]
             self._failures.pop(old, None)
-        await asyncio.sleep(0)  # a task that is cancelled before its start would not say so
+        await asyncio.sleep(0)  # a task that is canceled before it starts would record no result
 
     def note(self, name: str, progress: str) -> None:
-        """Note what a job does now."""
+        """Set the progress message of a job."""
         self._states[name] = DatabaseJob(progress=progress)
 
     def state(self, name: str) -> DatabaseJob:
-        """Return the state of a job. Raise ResourceFailed if it has failed: the host hides secrets only in errors."""
+        """Return a job's state.
+
+        Raise ResourceFailed if it has failed, because the host masks secrets only in errors.
+        """
         if name in self._failures:
             raise ResourceFailed(self._failures[name])
         return self._states[name]
@@ -64,7 +67,7 @@ class Jobs:
 
 
 async def cancel(*tasks: asyncio.Task[object]) -> None:
-    """Cancel tasks, and wait briefly. A killed program that waits for a share must not delay a failover."""
+    """Cancel tasks, and wait briefly. A killed program that hangs on a network share must not delay a failover."""
     for task in tasks:
         task.cancel()
     if tasks:

@@ -1,4 +1,4 @@
-"""Keeps the repository of a primary complete: its stanza, its writer, an archive without gaps, and the due backups."""
+"""Maintains a primary's repository: the stanza, the writer record, a gapless WAL archive and scheduled backups."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ OTHER_DATABASE: Final = (
 
 
 def due_kind(settings: Settings, backups: Sequence[Backup], now_s: float) -> str:
-    """Return the kind of the scheduled backup that is missing, as pgBackRest calls it, or an empty text."""
+    """Return the pgBackRest type (`full` or `incr`) of the scheduled backup that is due, or ""."""
     full = [one for one in backups if one.shown.kind == "full"]
     for kind, schedule, made in (
         ("full", settings.full_backup_schedule, full),
@@ -61,12 +61,15 @@ def due_kind(settings: Settings, backups: Sequence[Backup], now_s: float) -> str
 
 
 def now_s() -> float:
-    """Return the wall time, because schedules are times of the day."""
+    """Return the wall-clock time, because schedules are times of day."""
     return datetime.now(UTC).timestamp()
 
 
 class Keeper:
-    """Works for one primary with one configuration. `ask` queries it. All functions raise ResourceProblem."""
+    """Maintains the repository for one primary and configuration.
+
+    `ask` queries the primary. All methods raise ResourceProblem.
+    """
 
     def __init__(
         self,
@@ -77,10 +80,10 @@ class Keeper:
         ask: Callable[[str], Awaitable[Row]],
     ) -> None:
         self.backups: list[Backup] = []
-        """The backups from which the present data can be restored, the oldest first."""
+        """The backups from which the current data can be restored, oldest first."""
         self.writes = False
         self.problem = ""
-        """Why this primary only reads, or why it needs a new repository."""
+        """Why this primary has read-only access, or why it needs a new repository."""
         self._context, self._repository, self._other, self._record, self._ask = context, repository, other, record, ask
         self._is_whole = False
         """True if the archive has no gap after the newest backup."""
@@ -93,7 +96,7 @@ class Keeper:
         return running_time_s() >= self._look_due_s or (self.writes and needs_backup)
 
     async def work(self, wanted: str = "") -> Catalog:
-        """Do what is due, or make a backup of the `wanted` kind. Return the new content of the repository."""
+        """Do any due work, or take a backup of the type `wanted`. Return the repository's new catalog."""
         async with self._one_backup:
             known_loss = self._record.value.loss if self._record.value is not None else ""
             catalog = await self.look()
@@ -112,14 +115,14 @@ class Keeper:
             self._context.log(f"backup {self.backups[-1].shown.name} is complete")
             if asked and known_loss:
                 await self._note(loss="")
-            # After a restore, somebody may still need the oldest backup for a second attempt.
+            # After a restore, the oldest backup may still be needed for a second attempt.
             if asked and self._repository.options.get("expire-auto") != "n" and not self.backups[-1].has_damaged_pages:
                 await self._repository.run("--repo=1", "expire", limit_ms=LONG_LIMIT_MS)
                 return await self._repository.catalog()
             return catalog
 
     async def _lacks_tablespace(self) -> bool:
-        """Return True if a tablespace is newer than the last backup. No restore can begin with such a backup."""
+        """Return True if a tablespace was created after the last backup. No restore can start from that backup."""
         async with self._one_look:  # all queries share one session
             present = {*map(int, (await self._ask(TABLESPACES))[0].split())}
         if not present or not self.backups:
@@ -128,7 +131,7 @@ class Keeper:
         return any(present - one.tablespaces.keys() for one in detailed)
 
     async def archive(self, name: str) -> int:
-        """Archive all commits up to a new restore point with this name. Return its place in the WAL."""
+        """Create a named restore point, and archive the WAL up to it. Return its LSN."""
         self._require_writer()
         async with self._one_look:
             (place,) = await self._ask(f"SELECT pg_create_restore_point('{name}') - '0/0'")
@@ -143,7 +146,7 @@ class Keeper:
         await self._record.change(self._repository.location, **fields)
 
     async def look(self, *, finds_gaps: bool = False, takes: bool = False) -> Catalog:
-        """Find out if this primary is the writer, and complete the archive. With `takes`, become the writer."""
+        """Determine whether this primary is the writer, and fill archive gaps. With `takes`, become the writer."""
         async with self._one_look:
             repository, self._look_due_s = self._repository, 0.0
             record, catalog = (await self._record.own()).at(repository.location), await repository.catalog()
@@ -162,7 +165,7 @@ class Keeper:
                     await self._complete_archive(catalog, log)
             elif allowed == "read":
                 if writer is None and catalog.databases and catalog.databases[-1].data == log.data:
-                    # With version 1.0.0, this resource may have written. Its restores must follow that timeline.
+                    # Under version 1.0.0, this resource may have written. Its restores must follow that timeline.
                     written = await own_timeline(repository, catalog.databases[-1], log, origin.used_timeline)
                     await self._note(only_reads=True, timeline=max(written, record.timeline))
                 await self._only_read(name_of(writer) if is_own_database(catalog, log.data, origin) else "")
@@ -184,9 +187,9 @@ class Keeper:
     async def _require_further(
         self, record: BackupRecord, log: PrimaryLog, origin: Origin, *, takes: bool, is_new: bool
     ) -> None:
-        """Refuse if a further repository has another writer, because pgBackRest archives into all of them.
+        """Raise if an additional repository has another writer, because pgBackRest archives to all of them.
 
-        An empty one may be a share that is not mounted. It begins only with `takes`, or if the first one `is_new`, too.
+        An empty one may be an unmounted share. It is initialized only with `takes`, or if the first one `is_new` too.
         """
         empty = 0
         for further in self._repository.further():
@@ -206,7 +209,7 @@ class Keeper:
                     f"replaces it, run {TAKE}; else remove repo{further.number} from backup_options"
                 )
             await self._require_continuation(further, catalog, writer, log, origin)
-            self.writes = False  # so the writer is recorded again
+            self.writes = False  # forces the writer to be recorded again
         if empty and not takes:
             await self._keep_wal(
                 f"repo{empty} is empty, so WAL fills the disk; mount its share, or begin it with {TAKE}"
@@ -216,7 +219,7 @@ class Keeper:
             self.writes = False
 
     async def _only_read(self, writer: str) -> None:
-        """`writer` is empty if the repository has another database."""
+        """Switch to read-only access. `writer` is empty if the repository belongs to another database."""
         self.writes, self._is_whole, self.backups = False, False, []
         other = f"{writer} writes to the repository; if this database replaces it, run {TAKE}; else set another stanza"
         self.problem = f"nothing is backed up, because {other if writer else OTHER_DATABASE}"
@@ -226,7 +229,7 @@ class Keeper:
     async def _require_continuation(
         self, repository: Repository, catalog: Catalog, writer: Writer | None, log: PrimaryLog, origin: Origin
     ) -> None:
-        """Refuse a repository in which the WAL of this primary could get the same names as that of another one."""
+        """Reject a repository in which this primary's WAL segment names could collide with another primary's."""
         if not is_own_database(catalog, log.data, origin):
             raise ResourceFailed(OTHER_DATABASE)
         if not catalog.databases:
@@ -246,7 +249,7 @@ class Keeper:
     async def _claim(
         self, record: BackupRecord, catalog: Catalog, known: Writer | None, log: PrimaryLog, origin: Origin
     ) -> tuple[Catalog, Writer]:
-        """Record this primary in the repository, and only then let it archive."""
+        """Record this primary as the repository's writer, and only then let it archive."""
         repository, timeline = self._repository, log.history.timeline
         if is_new := not catalog.databases or catalog.databases[-1].data != log.data:
             await repository.run("stanza-upgrade" if catalog.databases else "stanza-create")
@@ -287,7 +290,7 @@ class Keeper:
         await self._note(only_reads=False, timeline=log.history.timeline)
 
     async def _complete_archive(self, catalog: Catalog, log: PrimaryLog) -> None:
-        """Archive what is missing. The newest backup counts only if the archive leads from it to the current data."""
+        """Archive missing files. The newest backup counts only if the WAL from it to the current data has no gap."""
         first = min((one.shown.timeline for one in self.backups), default=log.history.timeline)
         await add_history_files(self._repository, catalog.databases[-1], log, first)
         if self.backups:

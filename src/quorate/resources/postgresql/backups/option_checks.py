@@ -1,4 +1,4 @@
-"""Tries the properties for backups on a node, before the cluster stores them."""
+"""Validates the backup properties on a node before the cluster stores them."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def _failed(name: str, reason: str) -> NodeCheck:
 
 
 def check_schedules(settings: Settings) -> tuple[NodeCheck, ...]:
-    """Return a failed check for each schedule that cannot be read."""
+    """Return a failed check for each invalid schedule."""
     return tuple(
         _failed(name, reason)
         for name in ("backup_schedule", "full_backup_schedule", "verify_schedule")
@@ -32,7 +32,7 @@ def check_schedules(settings: Settings) -> tuple[NodeCheck, ...]:
 async def check_options(
     settings: Settings, programs: Path, run: Callable[..., Awaitable[tuple[bool, str]]]
 ) -> tuple[NodeCheck, ...]:
-    """Return a failed check for each fault in `backup_options`. `run` takes the words and variables of a program."""
+    """Return a failed check for each error in `backup_options`. `run` takes a program's argv and environment."""
     if not (options := split_options(settings.backup_options)):
         return ()
     lines = "".join(f"{name}={value}\n" for name, value in options if name != "stanza")

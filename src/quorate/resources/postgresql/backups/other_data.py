@@ -1,4 +1,4 @@
-"""Puts the data that a person has named in the place of the replica, and gives up copies from before that decision."""
+"""Adopts a data directory that the administrator has named, and discards replicas from before the adoption."""
 
 from __future__ import annotations
 
@@ -25,28 +25,28 @@ from quorate.sdk.resource_type import ResourceFailed
 T = TypeVar("T")
 
 ORIGIN: Final = "quorate.adopted"
-"""The file with the `Origin` of the data. Copies and backups contain it, too."""
+"""The file that holds the `Origin` of the data. Base backups and pgBackRest backups include it."""
 WRITE_ORIGIN: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN, STANDBY_MARK=STANDBY_MARK)
 
 
 class Origin(Value, frozen=True, kw_only=True):
-    """Says by which decision the data were adopted."""
+    """Records the adoption from which the data originate."""
 
     number: int = 0
     used_timeline: int = 0
-    """The highest timeline from before the decision. Backups up to it may belong to another history."""
+    """The highest timeline before the adoption. Backups up to it may belong to another history."""
     given_up: tuple[str, ...] = ()
 
 
 class OtherData:
-    """Works on the data folder and on the folders beside it. All functions raise ResourceProblem."""
+    """Inspects and adopts the data directory and its siblings. All methods raise ResourceProblem."""
 
     def __init__(self, folders: Folders, server: Server) -> None:
         self._folders, self._server = folders, server
         self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S, is_shared=True)
 
     async def on_disk(self, work: Callable[[], T]) -> T:
-        """Return the result of work that blocks."""
+        """Run blocking disk I/O in a thread, and return its result."""
         try:
             return await self._disk.run(work)
         except NoPrograms as problem:
@@ -55,7 +55,7 @@ class OtherData:
             raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
 
     async def origin(self, folder: str) -> Origin:
-        """Return the origin of the data in a folder."""
+        """Return the origin of the data in a directory."""
 
         def work() -> Origin:
             try:
@@ -66,7 +66,10 @@ class OtherData:
         return await self.on_disk(work)
 
     async def inspect(self, settings: Settings, folder: str) -> FoundData:
-        """Describe the data in a folder, or in the data folder. Raise ResourceFailed if they cannot be adopted."""
+        """Describe the data in `folder` (default: the data directory).
+
+        Raise ResourceFailed if they cannot be adopted.
+        """
         data, named = Path(settings.data_folder), Path(folder or settings.data_folder)
 
         def work() -> FoundData:
@@ -82,7 +85,7 @@ class OtherData:
             is_own = named == data and self._server.running
             if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
                 raise ResourceFailed(f"{found.what} still runs in {named}; stop it with pg_ctl")
-            lock = named / "postmaster.pid"  # a foreign server has crashed, or runs where this node cannot see it
+            lock = named / "postmaster.pid"  # an unmanaged server has crashed, or runs where this node cannot see it
             if lock.exists() and os.fsencode(self._folders.run) not in read_start(str(lock), 4096):
                 raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
             if named != data:
@@ -93,9 +96,10 @@ class OtherData:
         return await self.on_disk(work)
 
     async def put_in_place(self, settings: Settings, adoption: Adoption) -> int:
-        """Let the data folder have the named data. The server is stopped. Return the highest used timeline.
+        """Move the adopted data into the data directory. Return the highest timeline used so far.
 
-        The former data stay in another folder. After a crash, a second call does the rest.
+        The server must be stopped. The previous data are kept in a sibling directory. After a crash, a second call
+        finishes the job.
         """
         data = settings.data_folder
         folder, present = adoption.folder or data, await self.origin(data)
@@ -113,23 +117,23 @@ class OtherData:
         return used
 
     async def is_given_up(self, settings: Settings, given_up: Collection[str]) -> bool:
-        """Return True if the data folder has one of these databases. Its programs need not be installed any more."""
+        """Return True if the data directory holds one of these databases. Works without its PostgreSQL binaries."""
         return bool(given_up) and await self.on_disk(lambda: identity_in(settings.data_folder)) in given_up
 
     async def give_up(self, settings: Settings) -> None:
-        """Let the data count as an unfinished copy of no version, so that they get a full copy."""
+        """Mark the data as an incomplete copy without a version, which forces a new base backup."""
         await self._folders.begin_copy(settings)
         await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
 
 
 def identity_in(folder: str) -> str | None:
-    """Return the system identifier of the database in a folder, or None if there is none. Raises OSError."""
+    """Return the system identifier of the database in a directory, or None if there is none. Raises OSError."""
     control = Path(folder, "global/pg_control")
     return str(int.from_bytes(read_start(str(control), 8), sys.byteorder)) if control.exists() else None
 
 
 def require_renamable(*folders: Path) -> None:
-    """Raise ResourceFailed for a mount point. Only the mount table shows a bind mount within one file system."""
+    """Raise ResourceFailed for a mount point. Only the mount table reveals a bind mount within one file system."""
     for folder in folders:
         if not folder.is_symlink() and mount_of(folder).point == folder.resolve():
             raise ResourceFailed(

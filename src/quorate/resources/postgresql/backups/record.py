@@ -1,4 +1,4 @@
-"""What the cluster remembers about the backups of a database. The primary writes it, and all replicas read it."""
+"""The backup state that is kept in the cluster database. The primary writes it, and all replicas read it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from quorate.sdk.stored_values import NotStored
 
 
 class BackupRecord(Value, frozen=True, kw_only=True):
-    """All fields except `writer` describe the repository at `location`. Times are wall times, and 0 means never."""
+    """The backup state of one resource.
+
+    All fields except `writer` describe the repository at `location`. Times are wall-clock times; 0 means never.
+    """
 
     writer: str = ""
     """The random id under which this resource writes. No copy of the data or of the configuration contains it."""
@@ -28,10 +31,10 @@ class BackupRecord(Value, frozen=True, kw_only=True):
     verify_began_s: float = 0.0
     verify_failed_s: float = 0.0
     loss: str = ""
-    """What the repository has lost since the last scheduled or manual backup."""
+    """What has gone missing from the repository since the last scheduled or manual backup."""
 
     def at(self, location: str) -> BackupRecord:
-        """Return what is known about the repository at a location."""
+        """Return this record if it describes `location`, or else an empty one with the same writer."""
         return self if location == self.location else BackupRecord(writer=self.writer, location=location)
 
 
@@ -49,7 +52,7 @@ class RecordChanges(TypedDict, total=False):
 
 
 class StoredRecord:
-    """Keeps the record in the cluster database. A primary that has its id needs no database to make backups."""
+    """Persists the `BackupRecord` in the cluster database. Once a primary has its id, backups work without it."""
 
     def __init__(self, context: Context) -> None:
         self.value: BackupRecord | None = None
@@ -70,12 +73,12 @@ class StoredRecord:
             raise ResourceFailed(f"the record of the backups cannot be read: {problem}") from problem
 
     async def follow(self) -> BackupRecord:
-        """Take the record that the primary has written. Raise ResourceFailed."""
+        """Reload the record that the primary has written. Raise ResourceFailed."""
         self.value, self._token = await self.read(), None
         return self.value
 
     async def own(self) -> BackupRecord:
-        """Return the record for a primary, with a stored writer id. Raise ResourceFailed."""
+        """Return the record for a primary, creating and storing a writer id if needed. Raise ResourceFailed."""
         if self.value is None or self._token != self._context.token:
             record = await self.read()
             if not record.writer:
@@ -88,11 +91,11 @@ class StoredRecord:
         return self.value
 
     async def change(self, location: str, **fields: Unpack[RecordChanges]) -> None:
-        """Change fields of the owned record. If they cannot be stored now, the next call stores them."""
+        """Update fields of the primary's record. If the write fails, the next call retries it."""
         async with self._one:
             self.value = record = replace((await self.own()).at(location), **fields)
             if record != self._stored:
-                self._stored = None  # a write that fails can still arrive
+                self._stored = None  # a failed write may still be applied
                 with contextlib.suppress(NotStored):
                     await self._context.stored_values.write(BACKUP_RECORD, encode(record))
                     self._stored = record

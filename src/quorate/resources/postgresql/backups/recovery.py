@@ -1,6 +1,6 @@
-"""Restores a backup, and applies the archive to it. The result is a stopped standby whose log ends at the target.
+"""Restores a backup and replays the WAL archive. The result is a stopped standby whose WAL ends at the target.
 
-The restored data are never promoted here. The cluster does that later, with a timeline that nobody has used.
+The restored data are never promoted here. The cluster does that later, on an unused timeline.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ RECOVER: Final = read_script(__file__, "recover")
 CUT: Final = read_script(__file__, "cut-wal", STANDBY_MARK=STANDBY_MARK)
 READ_ALL: Final = read_script(__file__, "read-all")
 _ISOLATED: Final = {"autovacuum": "off", "fsync": "off", "max_worker_processes": "0", "restore_command": "false"}
-"""Without background workers, no subscription and no job of an extension reaches another server."""
+"""Without background workers, no subscription or extension job can reach another server."""
 _SETTINGS: Final = {
     "archive_cleanup_command": "",
     "archive_mode": "off",
     "datestyle": "ISO",
-    "hot_standby": "off",  # so the limits of the primary do not matter
+    "hot_standby": "off",  # so the primary's max_connections etc. do not matter
     "huge_pages": "off",
     "lc_messages": "C",
     "listen_addresses": "",
@@ -47,14 +47,14 @@ _SETTINGS: Final = {
     "ssl": "off",
     "timezone": "UTC",
 }
-"""These replace the settings of ALTER SYSTEM, which the backup contains."""
+"""These override the ALTER SYSTEM settings that the backup contains."""
 _REACHED: Final = "shutdown at recovery target"
 _NOT_REACHED: Final = "recovery ended before configured recovery target"
 CONTROL_DATA: Final = read_script(__file__, "control-data")
 
 
 class Recovered(LocalValue, kw_only=True):
-    """Where a recovery has ended. The times are wall times, and 0 if PostgreSQL has not named them."""
+    """Where a recovery has ended. The times are wall-clock times, or 0 if PostgreSQL did not log them."""
 
     timeline: int
     end: int
@@ -63,18 +63,18 @@ class Recovered(LocalValue, kw_only=True):
 
 
 def time_text(time_s: float) -> str:
-    """Return a wall time for people."""
+    """Format a wall-clock time as UTC."""
     return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
 class Recovery:
-    """One restore into the empty folders of `settings`. All functions raise ResourceProblem."""
+    """One restore into the empty directories of `settings`. All methods raise ResourceProblem."""
 
     def __init__(self, repository: Repository, settings: Settings, programs: Path, backup: Backup) -> None:
         self._repository, self._settings, self._programs, self._backup = repository, settings, programs, backup
 
     async def copy_files(self, tablespaces: Mapping[int, str]) -> None:
-        """Restore the files of the backup. `tablespaces` has other folders for its tablespaces."""
+        """Restore the backup's files. `tablespaces` remaps its tablespaces to other directories."""
         settings = self._settings
         words = [f"--set={self._backup.shown.name}", f"--pg1-path={settings.data_folder}", "--type=none", "--no-delta"]
         words += [f"--tablespace-map={number}={folder}" for number, folder in tablespaces.items()]
@@ -82,7 +82,10 @@ class Recovery:
         await self._repository.run("--repo=1", *words, "restore", limit_ms=LONG_LIMIT_MS)
 
     async def apply_log(self, target: RestoreTarget, history: History, must_reach: int = 0) -> Recovered:
-        """Apply the archive along a history up to the target. Without a target, get at least to `must_reach`."""
+        """Replay the archive along `history` up to the target.
+
+        Without a target, reach at least the LSN `must_reach`.
+        """
         newest, _ = await self._repository.newest_file(self._backup.database, history)
         stop = f"name={target.name}"
         if target.time_s:
@@ -95,13 +98,13 @@ class Recovery:
         if _NOT_REACHED in said:
             ends = f"its last commit is from {time_text(last_s)}" if last_s else "it has no commit after the backup"
             raise ResourceFailed(f"the archive ends before the target; {ends}; without a target, all of it is restored")
-        if _REACHED in said:  # only a stop without a new restart point writes the exact end into the control file
+        if _REACHED in said:  # only a stop without a new restartpoint writes the exact end LSN to the control file
             said = await self._run(history.timeline, stop)
         if _REACHED not in said:
             reasons = re.findall(r"(?:FATAL|PANIC|ERROR): +(.*)", said)
             raise ResourceFailed(f"the archive cannot be applied: {'; '.join(reasons) or said.strip()}")
         timeline, end, file_bytes = await self._end()
-        if newest:  # an ancestor can go on after the branch
+        if newest:  # an ancestor timeline can continue past the branch point
             branch = history.earlier.get(int(newest[:8], 16), 1 << 64)
             must_reach = max(must_reach, min(begin_of(newest, file_bytes), branch - branch % file_bytes))
         if to_end and end < must_reach:
@@ -115,7 +118,7 @@ class Recovery:
         return Recovered(timeline=timeline, end=end, last_commit_s=last_s, next_commit_s=next_s)
 
     async def read_all(self) -> None:
-        """Start the restored data without a network or archiving, and check them. Nobody may use them afterwards."""
+        """Start the restored database without network or archiving, and read all tables. It is unusable afterwards."""
         words = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
         end = await self._repository.shell(READ_ALL, *words, limit_ms=LONG_LIMIT_MS, has_network=False)
         if end.exit_code != 0:
@@ -132,13 +135,13 @@ class Recovery:
         return [f"--{name}={value}" for name, value in {**values, **more}.items()]
 
     async def _run(self, timeline: int, stop: str) -> str:
-        """Run a server that accepts no client, until it ends. Return its last messages."""
+        """Run a server that accepts no connections until it exits. Return its last log messages."""
         settings = self._settings
         fetch = ("/bin/sh", self._repository.starter, f"--pg1-path={settings.data_folder}", "--no-archive-async")
         values = {
-            # PostgreSQL takes a failure for the end of the archive, unless its status is above 125.
+            # PostgreSQL treats a failure as the end of the archive, unless the exit status is above 125.
             "restore_command": f"{shlex.join(fetch)} archive-get %f %p || exit $(($? == 1 ? 1 : 255))",
-            # A number needs a history file, which version 1.0.0 did not give to a new repository.
+            # A numeric timeline needs a history file, which version 1.0.0 did not add to a new repository.
             "recovery_target_timeline": "current" if timeline == self._backup.shown.timeline else str(timeline),
         }
         words = (*self._options(values), f"--recovery_target_{stop}")
@@ -147,7 +150,7 @@ class Recovery:
         return end.output
 
     async def _end(self) -> tuple[int, int, int]:
-        """Return the timeline and the place up to which the log was applied, and the size of its files."""
+        """Return the timeline and LSN up to which WAL was replayed, and the WAL segment size."""
         end = await self._repository.shell(CONTROL_DATA, str(self._programs), self._settings.data_folder)
         if end.exit_code != 0:
             raise ResourceFailed(f"the state of the restored database cannot be read: {end.text}")

@@ -1,4 +1,4 @@
-"""Runs pgBackRest. Each call has a sandbox of its own, so it never delays or outlives what the server does."""
+"""Runs pgBackRest. Each call has its own sandbox, so it never delays or outlives the server's operations."""
 
 from __future__ import annotations
 
@@ -30,13 +30,13 @@ LONG_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
 MOST_BYTES: Final = 32 << 20
 CONFIGURATION: Final = "pgbackrest.conf"
 ARCHIVER_CONFIGURATION: Final = "pgbackrest-archive.conf"
-"""The configuration for the archiver. It names a repository only after the primary has proved that it is the writer."""
+"""The archiver's configuration. It names a repository only once the primary is confirmed as the writer."""
 _OVERFLOW: Final = "pgbackrest-overflow.conf"
-"""Lets pgBackRest apply `archive-push-queue-max` while the archiver waits. It names no usable repository."""
+"""Lets pgBackRest apply `archive-push-queue-max` while the archiver is paused. It names no usable repository."""
 _DISCARD: Final = "# discard"
 _LOCATION: Final = re.compile(r"repo1?-(type|path|(sftp-)?host|\w+-(account|bucket|container|endpoint))")
 STARTER: Final = "pgbackrest"
-"""The script that runs pgBackRest for this resource. Administrators can use it, too."""
+"""The wrapper script that runs pgBackRest for this resource. Administrators can use it too."""
 SESSION_OPTIONS: Final = " ".join(
     "--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in LOCAL_SESSION.items()
 )
@@ -57,19 +57,19 @@ IS_READ_ONLY: Final = read_script(__file__, "is-read-only")
 
 
 class Repository:
-    """The repository of one resource, as this node reaches it. All functions raise ResourceProblem."""
+    """This node's access to the pgBackRest repository of one resource. All methods raise ResourceProblem."""
 
     def __init__(self, context: Context, folders: Folders, settings: Settings) -> None:
         self.settings = settings
         self.number = 1
-        """Which of pgBackRest's repositories is read."""
+        """The pgBackRest repository number (`--repo`) to read from."""
         self._context, self._folders, self._write = context, folders, folders.for_tasks().write
         self._written: dict[str, str] = {}
         self._archiver: str | None = None
 
     @property
     def starter(self) -> str:
-        """Return the path of the script that runs pgBackRest."""
+        """Return the path of the pgBackRest wrapper script."""
         return str(self._folders.run / STARTER)
 
     @property
@@ -85,7 +85,7 @@ class Repository:
 
     @property
     def location(self) -> str:
-        """Return a digest of the options that say where the repository is."""
+        """Return a digest of the options that identify the repository's location."""
         named = sorted((name, value) for name, value in self.options.items() if _LOCATION.fullmatch(name))
         return hashlib.sha256(repr((self._stanza, named)).encode()).hexdigest()[:16]
 
@@ -94,7 +94,7 @@ class Repository:
         return self.options.get("stanza", "main")
 
     def further(self) -> Iterator[Repository]:
-        """Yield the repositories after the first one, only for reading."""
+        """Yield the repositories after the first one, for reading only."""
         numbers = {int(found[1]) for name in self.options if (found := re.match(r"repo(\d+)-", name))}
         for number in sorted(numbers - {1}):
             other = copy.copy(self)
@@ -102,13 +102,13 @@ class Repository:
             yield other
 
     async def is_read_only(self) -> bool:
-        """Return True if the archive is a directory to which the user of the server cannot write."""
+        """Return True if the archive is a directory that the server's user cannot write to."""
         if not (folder := local_repository(self.options)):
             return False
         return (await self.shell(IS_READ_ONLY, f"{folder}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
-        """Write the files for pgBackRest. `before_change` must end all work with the previous files."""
+        """Write pgBackRest's configuration. `before_change` must cancel all work that uses the previous one."""
         if not settings.backup_options:
             raise ResourceFailed(NO_BACKUPS)
         files = await self._files(settings)
@@ -120,7 +120,7 @@ class Repository:
         self._written, self.settings = files, settings
 
     async def let_archiver(self, action: Literal["wait", "write", "discard"]) -> None:
-        """Choose what the archiver does with WAL files."""
+        """Set whether the archiver waits, writes WAL segments to the repository, or discards them."""
         text = {"wait": "", "write": self._written.get(CONFIGURATION, ""), "discard": f"{_DISCARD}\n"}[action]
         if text != self._archiver:
             self._archiver = None
@@ -141,7 +141,7 @@ class Repository:
             f"pg1-port={settings.port}",
             f"pg1-socket-path={run}/{SOCKET_FOLDER}",
         )
-        programs = settings.program_folder or self._folders.programs  # a node without data has not looked for them
+        programs = settings.program_folder or self._folders.programs  # a node without data has no bindir yet
         variables = (f"PATH={programs}:{PROGRAM_PATH}", f"PGOPTIONS={SESSION_OPTIONS}")
         words = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
         starter = f'exec {words} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIGURATION}}}" "$@"\n'
@@ -153,7 +153,7 @@ class Repository:
         }
 
     async def run(self, *words: str, limit_ms: int = SHORT_LIMIT_MS) -> str:
-        """Run a command of pgBackRest, and return its output."""
+        """Run a pgBackRest command, and return its output."""
         end = await self.shell(PACKED, self.starter, *words, limit_ms=limit_ms)
         if end.exit_code != 0:
             before, mark, error = end.text.partition("ERROR: ")
@@ -167,7 +167,7 @@ class Repository:
     async def shell(
         self, script: ShellScript, *arguments: str, limit_ms: int = SHORT_LIMIT_MS, has_network: bool = True
     ) -> CallEnd:
-        """Run a script as the user of the server."""
+        """Run a shell script as the server's user."""
         words = shell_command(script, *arguments)
         program = Program(
             arguments=words,
@@ -186,14 +186,14 @@ class Repository:
             raise ResourceFailed(str(problem)) from problem
 
     async def catalog(self, backup: str = "") -> Catalog:
-        """Return what the repository contains. With the name of a backup, return only it, with all details."""
+        """Return the repository's catalog. Given a backup name, return only that backup, with all details."""
         only = (f"--set={backup}",) if backup else ()
         return read_catalog(
             await self.run(f"--repo={self.number}", "--output=json", "--log-level-console=error", *only, "info")
         )
 
     async def archived(self, database: Database, folder: str = "") -> list[str]:
-        """Return the names in the archive of a database, or in one of its folders, without unfinished files."""
+        """List a database's archive, or one of its subdirectories, omitting temporary files."""
         names = (await self._read("repo-ls", database, folder)).split()
         return [name for name in names if not name.endswith(".tmp")]
 
@@ -207,7 +207,7 @@ class Repository:
         return read_history(timeline, await self._text(database, file_name(timeline)) or "")
 
     async def newest_file(self, database: Database, history: History) -> tuple[str, float]:
-        """Return the newest WAL file of a timeline or its ancestors, and the wall time at which it was archived."""
+        """Return the newest archived WAL segment of a timeline or its ancestors, and when it was archived."""
         for folder in sorted(await self.archived(database), reverse=True):
             if re.fullmatch("[0-9A-F]{16}", folder) and int(folder[:8], 16) in {history.timeline, *history.earlier}:
                 names = (name for name in await self.archived(database, folder) if name[24:25] == "-")

@@ -1,4 +1,4 @@
-"""Restores a backup: beside the data folder for a person or as a test, or into it as the copy of a replica."""
+"""Restores a backup: next to the data directory (on request, or to verify it), or into it to seed a replica."""
 
 from __future__ import annotations
 
@@ -41,11 +41,11 @@ T = TypeVar("T")
 
 ROOM_CHECK_S: Final = 0.2
 RESTORED: Final = "restored-"
-"""With the id of its job, this is the end of the name of each folder that a restore makes."""
+"""With the job id appended, the suffix of every directory that a restore creates."""
 
 
 class Restores:
-    """Makes the restores of one node. All functions raise ResourceProblem."""
+    """Runs the restores of one node. All methods raise ResourceProblem."""
 
     def __init__(self, repository: Repository, folders: Folders, other: OtherData) -> None:
         self._repository, self._folders, self._other = repository, folders, other
@@ -53,7 +53,7 @@ class Restores:
         self._is_tidy = False
 
     async def plan(self, record: BackupRecord, request: DatabaseJobRequest) -> Choice:
-        """Check everything that is known before a restore, and return what it would use. Change nothing."""
+        """Run all preflight checks for a restore, and return its plan. Change nothing."""
         settings = self._repository.settings
         if request.will_adopt:
             await self._other.on_disk(lambda: require_renamable(Path(settings.data_folder)))
@@ -62,18 +62,18 @@ class Restores:
         await self._recovery(settings, backup)
         own, other = "stop the group and rename this folder", "a node without the original, which uses this folder"
         await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup, own))
-        for folder in request.other_folders if choice.is_copy else ():  # the original may have a replica here
+        for folder in request.other_folders if choice.is_copy else ():  # the original may have a replica on this node
             if await self._other.on_disk(partial(identity_in, folder)) == backup.database.data:
                 await self._other.on_disk(partial(_require_tablespaces, folder, backup, other))
         folders = (_beside(settings, request.id).data_folder, *backup.tablespaces.values())
-        if not await self._other.on_disk(lambda: _unfinished(settings)):  # a restore deletes these, and checks again
+        if not await self._other.on_disk(lambda: _unfinished(settings)):  # a restore deletes these, then rechecks
             await self._other.on_disk(lambda: require_room(folders, backup.shown.size_bytes))
         return choice
 
     async def beside_data(
         self, record: BackupRecord, request: DatabaseJobRequest, say: Callable[[str], None]
     ) -> tuple[Choice, FoundData]:
-        """Restore into new folders. Those of a verification never count as complete, and are deleted."""
+        """Restore into new sibling directories. Those of a verification are never marked complete, and are deleted."""
         async with self._one:
             settings = self._repository.settings
             await self._drop_unfinished(settings)
@@ -90,7 +90,7 @@ class Restores:
             return choice, found
 
     async def tidy(self) -> None:
-        """Delete what an interrupted restore has left. A failover cannot wait for that."""
+        """Delete the leftovers of interrupted restores. A failover cannot wait for that."""
         if not self._is_tidy and not self._one.locked():
             async with self._one:
                 await self._drop_unfinished(self._repository.settings)
@@ -147,7 +147,7 @@ class Restores:
     async def as_copy(
         self, record: BackupRecord, primary: PrimaryState, *, only_present_timeline: bool
     ) -> ReplicaPosition:
-        """Restore the newest backup of a primary into the empty data folder. Return the position of this copy."""
+        """Restore a primary's newest backup into the empty data directory. Return the position that was reached."""
         catalog = await self._repository.catalog()
         writer = await self._repository.writer(catalog)
         if writer is None or writer.id != record.writer or writer.foreign_timeline:
@@ -162,15 +162,15 @@ class Restores:
         return ReplicaPosition(primary.data, (done.timeline, done.end))
 
     async def _recovery(self, settings: Settings, backup: Backup) -> Recovery:
-        named = replace(settings, data_folder=f"backup {backup.shown.name}")  # for the text of an error
+        named = replace(settings, data_folder=f"backup {backup.shown.name}")  # for the error message
         programs = await self._other.on_disk(lambda: find_programs(named, backup.shown.version))
         return Recovery(self._repository, settings, programs, backup)
 
     async def _drop_unfinished(self, settings: Settings) -> None:
-        """Delete what restores have left that have failed, or were interrupted."""
+        """Delete the leftovers of failed or interrupted restores."""
         for job in await self._other.on_disk(lambda: _unfinished(settings)):
             there = _beside(settings, job)
-            # The log can have linked a tablespace that another folder uses.
+            # WAL replay may have linked a tablespace that another data directory uses.
             folders = [folder for folder in await self._folders.begin_copy(there) if folder.endswith(RESTORED + job)]
             await self._repository.shell(EMPTY, *folders, limit_ms=LONG_LIMIT_MS)
             await self._other.on_disk(partial(_remove_empty, folders))
@@ -178,7 +178,7 @@ class Restores:
 
 
 def _unfinished(settings: Settings) -> list[str]:
-    """Return the ids of the jobs whose folders are not complete."""
+    """Return the ids of the jobs whose directories are incomplete."""
     data = Path(settings.data_folder)
     begin = f"{data.name}.{RESTORED}"
     return [
@@ -198,7 +198,7 @@ def _remove_empty(folders: list[str]) -> None:
 
 
 def _require_tablespaces(folder: str, backup: Backup, way_out: str) -> None:
-    """Refuse a restore whose log could create a tablespace that exists. It would write into other data."""
+    """Reject a restore whose WAL could create a tablespace that already exists, and so overwrite other data."""
     data = Path(folder)
     for link in sorted(data.parent.glob(f"{data.name}*/pg_tblspc/*")):
         is_beside = link.parents[1] == data or link.parents[1].name.startswith(f"{data.name}.")

@@ -1,4 +1,4 @@
-"""Keeps a second copy of the database from filling a disk. A primary would then have to leave its node."""
+"""Keeps a restore from filling a disk, which would force a primary on that disk to fail over."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from quorate.model.amounts import size_text
 from quorate.sdk.resource_type import ResourceFailed
 
 MAX_RESERVE_BYTES: Final = 1 << 30
-"""A twentieth of each disk stays free, but not more than this."""
+"""The cap on the reserve, which is otherwise 5% of each disk."""
 
 
 def _spare_bytes(folders: Iterable[str]) -> dict[Path, int]:
-    """Return the room above the reserve on each disk that has one of these folders, or will get it."""
+    """Return the free space above the reserve on each disk that holds, or will hold, one of these directories."""
     places = (next(one for one in (path, *path.parents) if one.exists()) for path in map(Path, filter(None, folders)))
     disks = {place: shutil.disk_usage(place) for place in {one.stat().st_dev: one for one in places}.values()}
     return {place: disk.free - min(disk.total // 20, MAX_RESERVE_BYTES) for place, disk in disks.items()}
 
 
 def require_room(folders: Iterable[str], size_bytes: int) -> None:
-    """Raise ResourceFailed unless a database of this size fits into these folders."""
+    """Raise ResourceFailed unless a database of this size fits into these directories."""
     spare = _spare_bytes(folders)
     if (free := max(0, sum(spare.values()))) < (needed := size_bytes * 11 // 10):
         raise ResourceFailed(
@@ -32,7 +32,7 @@ def require_room(folders: Iterable[str], size_bytes: int) -> None:
 
 
 def require_reserve(folders: Iterable[str]) -> None:
-    """Raise ResourceFailed if a disk is nearly full. Nobody knows beforehand how much room the WAL will take."""
+    """Raise ResourceFailed if a disk is nearly full. The space that the WAL will need is not known in advance."""
     for place, spare in _spare_bytes(folders).items():
         if spare < 0:
             raise ResourceFailed(f"the disk of {place} is nearly full, so the copy was given up; make room there")

@@ -1,4 +1,4 @@
-"""Proves that a standby sees the repository of its primary. After a failover, it would be too late to find that out."""
+"""Checks that a standby sees its primary's repository. After a failover, it would be too late to find out."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ REPEAT_S: Final = 300.0
 
 
 class StandbyCheck:
-    """Looks for the writer and the newest backup that the cluster remembers."""
+    """Checks that the repository has the writer and the newest backup that the cluster has recorded."""
 
     def __init__(self, repository: Repository) -> None:
         self.problem = ""
@@ -24,7 +24,10 @@ class StandbyCheck:
         self._due_s = 0.0
 
     async def look(self, record: BackupRecord) -> None:
-        """Check the repository if that is due. Only a second failure counts, because the primary may be changing it."""
+        """Check the repository if a check is due.
+
+        Only a second failure counts, because the primary may be changing it.
+        """
         if record == self._proved and running_time_s() < self._due_s:
             return
         fault = await self._fault(record) if record.timeline and not record.only_reads else ""

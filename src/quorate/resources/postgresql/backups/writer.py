@@ -11,7 +11,7 @@ from quorate.resources.postgresql.backups.other_data import Origin
 from quorate.resources.postgresql.backups.record import BackupRecord
 
 WRITER_FILE: Final = "quorate.writer"
-"""The file in the archive with the `Writer`."""
+"""The file in the archive that holds the `Writer`."""
 TAKE: Final = "`quorate postgresql take-repository GROUP`"
 
 
@@ -19,33 +19,33 @@ class Writer(Value, frozen=True, kw_only=True):
     """The resource that writes to a repository."""
 
     id: str = ""
-    """Empty if the file is damaged."""
+    """Empty if the file is corrupt."""
     name: str = "an unknown resource"
     timeline: int = 0
     """Its newest timeline. It is recorded before any WAL of this timeline is archived."""
     origin: Origin = Origin()
     foreign_timeline: int = 0
-    """The highest timeline that another copy of the database has archived, as version 1.0.0 allowed."""
+    """The highest timeline that a diverged copy of the database has archived, which version 1.0.0 allowed."""
     foreign_backups: tuple[str, ...] = ()
 
 
 def name_of(writer: Writer | None) -> str:
-    """Return how people know the writer."""
+    """Return the writer's name for messages."""
     return printable_text(writer.name)[:100] if writer is not None else "perhaps another resource"
 
 
 def is_own_database(catalog: Catalog, data: str, origin: Origin) -> bool:
-    """Return True if the stanza is new, or belongs to these data or to those that they have replaced."""
+    """Return True if the stanza is new, or belongs to this database or to one that it has replaced."""
     return not catalog.databases or catalog.databases[-1].data in {data, *origin.given_up}
 
 
 def access(
     record: BackupRecord, writer: Writer | None, catalog: Catalog, data: str, origin: Origin
 ) -> Literal["write", "read", "missing"]:
-    """Return what a primary may do with a repository. *missing*: it is not the one that the cluster remembers."""
+    """Return a primary's access to a repository. `missing` means that it is not the one the cluster has recorded."""
     known = {one.data for one in catalog.databases}
     if not is_own_database(catalog, data, origin) or (writer is not None and not writer.id):
-        # A reader discards its WAL. So only a hand-over of this database turns the writer into a reader.
+        # A reader discards its WAL. So a writer becomes a reader only if another resource has taken over this database.
         is_taken = data in known and writer is not None and writer.id not in {"", record.writer}
         return "missing" if record.timeline and not record.only_reads and not is_taken else "read"
     if writer is not None:
@@ -54,7 +54,7 @@ def access(
         return "read"
     if record.timeline:
         return "write" if any(one.shown.name == record.backup for one in catalog.backups) else "missing"
-    # Version 1.0.0 recorded no writer. A resource that began with other data has got these from the repository.
+    # Version 1.0.0 recorded no writer. A resource that started with adopted data got them from the repository.
     began_here = origin == Origin() or (bool(origin.given_up) and known.issuperset(origin.given_up))
     is_used = bool(catalog.backups) or any(one.newest_file for one in catalog.databases)  # repo2 gets only WAL
     return "read" if is_used and not began_here else "write"
@@ -66,9 +66,9 @@ def is_reader(record: BackupRecord, writer: Writer | None) -> bool:
 
 
 def last_timeline(record: BackupRecord, writer: Writer | None, of_cluster: int) -> int:
-    """Return the highest timeline that a restore may follow by default, or 0 if nothing is known.
+    """Return the highest timeline that a restore may follow by default, or 0 if it is unknown.
 
-    `of_cluster` is the timeline of the replicas. It is ahead of the records if the primary runs version 1.0.0.
+    `of_cluster` is the replicas' timeline. It is ahead of the records if the primary runs version 1.0.0.
     """
     recorded = writer.timeline if writer is not None else 0
     if is_reader(record, writer):
@@ -79,5 +79,5 @@ def last_timeline(record: BackupRecord, writer: Writer | None, of_cluster: int) 
 
 
 def lacks_backup(record: BackupRecord, catalog: Catalog) -> bool:
-    """Return True if the repository has neither the newest backup that the cluster remembers nor a later one."""
+    """Return True if the repository has neither the newest backup that the cluster has recorded nor a later one."""
     return bool(record.backup) and all(one.shown.ended_s < record.backup_s for one in catalog.backups)
