@@ -137,7 +137,7 @@ def fork_sibling(namespaces: int) -> int:
 
 
 def unshare(flags: int) -> None:
-    """Call unshare(2). CLONE_NEWPID affects only future children."""
+    """Move this process into new namespaces. CLONE_NEWPID affects only future children."""
     _raise_on_error(_LIBRARY.unshare(flags), "unshare")
 
 

@@ -1,4 +1,4 @@
-"""Handlers for preflight checks: could the nodes run a resource that does not exist yet?"""
+"""Handlers for preflight checks, which test if the nodes could run a new resource."""
 
 from __future__ import annotations
 

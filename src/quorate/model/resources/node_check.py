@@ -49,7 +49,7 @@ class NodeAnswer(Value, frozen=True, kw_only=True):
 
 
 class NodeQuestion(Value, frozen=True, kw_only=True):
-    """A preflight request: could this node run a resource of this type with these properties?"""
+    """A preflight request: a resource type and properties that a node checks without starting anything."""
 
     type: str
     name: str = ""
