@@ -53,9 +53,8 @@ def unregister(name: str = "own") -> Command:
     return lambda view, change_context: unregister_type(view, name, change_context)
 
 
-async def prepare(world: NodeInMemory, level: int = 3) -> None:
-    """Set the functional level, and let only node 1 be up."""
-    await world.put((keys.SPEC_CLUSTER, replace(world.view.cluster_spec, functional_level=level)))
+async def prepare(world: NodeInMemory) -> None:
+    """Let only node 1 be up."""
     for node in (2, 3):
         await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
 
@@ -168,11 +167,10 @@ async def test_names_of_types_ignore_case_and_a_built_in_type_stays(cluster: Nod
     assert not cluster.view.registered_types
 
 
-async def test_type_is_refused_in_a_full_cluster_and_while_older_nodes_may_run(cluster: NodeInMemory) -> None:
-    await prepare(cluster, level=2)
+async def test_type_is_refused_in_a_full_cluster(cluster: NodeInMemory) -> None:
     for number in range(MAX_REGISTERED_TYPES):
         await put_type(cluster, name=f"type{number}")
-    assert await refused(cluster, register(CODE)) == {"type_needs_level", "too_many_types"}
+    assert await refused(cluster, register(CODE)) == {"too_many_types"}
 
 
 async def test_new_version_is_refused_if_a_resource_cannot_use_it(cluster: NodeInMemory) -> None:

@@ -12,7 +12,6 @@ from in_memory.node_in_memory import NodeInMemory
 from quorate.control.groups.resource_definition import change_resource, specification_problems
 from quorate.control.nodes.pause_drain_stop import rename_node
 from quorate.core.placement.replicas import policy_of
-from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import NewName
@@ -39,8 +38,6 @@ async def test_durability_that_the_cluster_cannot_give_is_refused(world: NodeInM
     for common, code in cases:
         assert await refused(world, setting(common)) == {code}, common
     assert await refused(world, setting({}, owners=("node1",))) == {"commits_would_always_wait"}
-    await world.put((keys.SPEC_CLUSTER, replace(world.view.cluster_spec, functional_level=2)))
-    assert await refused(world, setting({"synchronous_standbys": 2})) == {"durability_needs_level"}
 
 
 async def test_change_warns_if_commits_get_fewer_copies_or_begin_to_wait(world: NodeInMemory) -> None:

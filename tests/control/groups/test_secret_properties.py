@@ -139,10 +139,8 @@ async def test_property_that_became_secret_later_must_be_set_again_before_online
 AGENT = "ocf:heartbeat:Dummy"
 
 
-async def prepare_for_agent(world: NodeInMemory, level: int) -> None:
+async def prepare_for_agent(world: NodeInMemory) -> None:
     await in_thread(world.types.find, AGENT)  # an agent is never read in the event loop
-    assert world.view.cluster is not None
-    await world.put((keys.SPEC_CLUSTER, replace(world.view.cluster.record, functional_level=level)))
 
 
 async def database_content(world: NodeInMemory) -> bytes:
@@ -152,7 +150,7 @@ async def database_content(world: NodeInMemory) -> bytes:
 
 @pytest.mark.needs("ocf")
 async def test_any_parameter_of_an_agent_can_be_made_secret_and_stays_secret(world: NodeInMemory) -> None:
-    await prepare_for_agent(world, level=3)
+    await prepare_for_agent(world)
     await make_resource(world, "agent", type=AGENT, properties={"fake": "hush-1"}, secrets=("FAKE",))
     await run(world, lambda v, o: change_resource(v, "agent", ResourceChange(properties={"fake": "hush-2"}), o))
     several = ObjectPropertiesRequest(kind="resource", name="agent", properties={"fake": "hush-3"})
@@ -182,12 +180,3 @@ async def test_password_in_an_ordinary_value_gets_one_warning_that_does_not_repe
     assert (await set_pin(world, ["PASSWORD=hush"])).warnings == ()
     group = await make_group(world, "other", properties={"description": "sign in with password=hush"})
     assert [one.code for one in group.warnings] == ["secret_in_value"]
-
-
-@pytest.mark.needs("ocf")
-async def test_secret_that_an_older_node_would_ignore_is_refused_during_an_upgrade(world: NodeInMemory) -> None:
-    await prepare_for_agent(world, level=2)
-    with pytest.raises(Refused) as caught:
-        await make_resource(world, "agent", type=AGENT, properties={"fake": "hush"}, secrets=("fake",))
-    assert [problem.code for problem in caught.value.problems] == ["secret_needs_level"]
-    assert (await set_pin(world, ["PIN=other"])).changed

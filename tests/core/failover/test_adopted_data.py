@@ -11,7 +11,7 @@ from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.replica import Follow, Rebuild
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import ClusterSpec, NodeIntent
+from quorate.model.nodes import NodeIntent
 from quorate.model.problems import Refused
 from quorate.model.resources.workload import GroupIntent
 from quorate.node.service.decisions.group_owner import GroupOwner
@@ -32,7 +32,6 @@ class AdoptingCluster(ReplicatedCluster):
         self.rebuilt: list[int] = []
         self.waiting: dict[int, ReplicaOrder] = {}
         """The orders to copy from a primary that does not run yet."""
-        self.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", functional_level=3))
         self.change(type="postgresql")
         self.run()
         self.write(50, 2, 3)
@@ -146,12 +145,11 @@ def test_adoption_is_refused_while_a_primary_may_run() -> None:
     assert cluster.replicas[2].in_force is not None
 
 
-def test_adoption_is_refused_for_other_nodes_types_and_releases() -> None:
+def test_adoption_is_refused_for_other_nodes_and_types() -> None:
     cluster = AdoptingCluster()
     cluster.set_online(False)
     cluster.change(possible_owners=(1, 2), never_primary_nodes=("n2",))
     assert cluster.refusals("n2") == ["adoption_on_other_node"]
-    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", functional_level=2))
-    assert cluster.refusals("n3") == ["adoption_on_other_node", "adoption_needs_level"]
+    assert cluster.refusals("n3") == ["adoption_on_other_node"]
     cluster.change(type="redis")
     assert cluster.refusals("n1") == ["group_without_database"]

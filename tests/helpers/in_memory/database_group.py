@@ -7,7 +7,6 @@ from typing import Any
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.groups.durability import DURABILITY_LEVEL
 from quorate.control.groups.group import group_online
 from quorate.model import keys
 from quorate.model.base import replace
@@ -29,9 +28,6 @@ class DatabaseGroup:
 
     async def start(self, **common: object) -> DatabaseGroup:
         """Create the group and its resource `server`, with these common properties, and let it run."""
-        await self.world.put(
-            (keys.SPEC_CLUSTER, replace(self.world.view.cluster_spec, functional_level=DURABILITY_LEVEL))
-        )
         await make_group(self.world, "db")
         await make_resource(self.world, "server", "db", type="postgresql", common=common)
         await self.world.assign("db", 1)

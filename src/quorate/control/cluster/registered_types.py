@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.names import name_taken, unknown_name
@@ -14,7 +13,6 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.resource_definition import specification_problems, with_type_requirements
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.versions import functional_level
 from quorate.core.missing_types import type_report
 from quorate.model import keys
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quoted, warning
@@ -23,9 +21,6 @@ from quorate.model.resources.registered_type import MAX_CODE_BYTES, MAX_REGISTER
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resource_types import TypeCode
-
-REGISTERED_TYPES_LEVEL: Final = 3
-"""Below this functional level, a node may ignore registered types."""
 
 
 def register_type(
@@ -38,8 +33,6 @@ def register_type(
     problems = registration_problems(record, change_context.types, len(view.registered_types.keys() | {name}))
     if known is None and _registered_name(view, name) is not None:
         problems.append(name_taken("resource_type", name, "name"))
-    if functional_level(view) < REGISTERED_TYPES_LEVEL:
-        problems.append(error("type_needs_level", where="name", level=REGISTERED_TYPES_LEVEL))
     if problems:
         raise Refused(problems)
     if change_context.preview:  # it leaves no record, so it must not run code

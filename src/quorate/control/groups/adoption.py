@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
 from quorate.control.execution.group_state import assignment_of, is_group_offline
 from quorate.control.execution.lookup import find_group, find_node, guard_intent, require
@@ -11,7 +9,6 @@ from quorate.control.execution.wait import Condition, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
-from quorate.core.membership.versions import functional_level
 from quorate.core.placement.filters import demands, rule_against
 from quorate.core.placement.replicas import policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
@@ -25,9 +22,6 @@ from quorate.model.resources.database_jobs import DATABASE_TYPE
 from quorate.model.resources.replication import Adoption, ReplicationRecord
 from quorate.model.resources.workload import Reason, ResourceSpec, wants_online
 from quorate.schema.groups import AdoptionRequest
-
-ADOPTION_LEVEL: Final = 3
-"""Below this functional level, a node would ignore the decision."""
 
 
 def database_of(view: ClusterView, name: str) -> ResourceSpec:
@@ -62,8 +56,6 @@ def adopt_data(
         problems.append(error("adoption_on_other_node", where="node", node=node.name, group=group.name, why=why))
     if not _is_stopped(view, group.id):
         problems.append(error("adoption_while_running", where="group", group=group.name))
-    if functional_level(view) < ADOPTION_LEVEL:
-        problems.append(error("adoption_needs_level", where="group", level=ADOPTION_LEVEL))
     for needed in missing_proofs_for_loss(view, group.id):
         former = node_name(view, needed.node)
         problems.append(error("former_primary_may_run", where="group", group=group.name, node=former))

@@ -9,7 +9,6 @@ from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.names import unknown_name
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import missing_after
-from quorate.core.membership.versions import functional_level
 from quorate.core.placement.replicas import policy_of, possible_nodes, primary_runs, replica_nodes
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
@@ -23,8 +22,6 @@ _OF_COMMITS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynch
 """The properties that say which replicas a commit waits for, with their defaults."""
 _DEFAULTS: Final = {**_OF_COMMITS, "never_primary_nodes": ()}
 _DECIDING: Final = (*_DEFAULTS, "standbys", "possible_owners")
-DURABILITY_LEVEL: Final = 3
-"""Below this functional level, a node may ignore these properties."""
 
 
 def combination_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
@@ -69,9 +66,6 @@ def durability_problems(
     problems = combination_problems(manifest, spec)
     if not manifest.is_replicated:
         return problems
-    if functional_level(view) < DURABILITY_LEVEL:
-        chosen = (name for name, default in _DEFAULTS.items() if getattr(spec, name) != default)
-        problems += [error("durability_needs_level", where=f"common.{name}", property=name) for name in chosen]
     names = [known.record.name for known in view.nodes.values()]
     for field in NODE_LISTS:
         accepted = {name.casefold() for name in (*names, *getattr(before, field, ()))}  # also of evicted nodes

@@ -143,7 +143,7 @@ def create_resource(
         manifest = manifest.with_secrets(request.secrets)
         named = with_known_nodes(view, request.properties, problems)
         request = replace(request, properties=read_properties(manifest, named))
-        if refusals := secret_problems(view, manifest, request.properties, request.secrets):
+        if refusals := secret_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += level_problems(view, manifest.name, request.properties)
         problems += check_properties(manifest, request.properties, sealed=later_secrets, common=_COMMON_NAMES)
@@ -226,7 +226,7 @@ def change_resource(
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
         named = with_known_nodes(view, request.properties, problems)
         request = replace(request, properties=read_properties(manifest, named))
-        if refusals := secret_problems(view, manifest, request.properties, request.secrets):
+        if refusals := secret_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += level_problems(view, manifest.name, request.properties)
         # A secret can be removed even if a newer version of the type no longer has this property.

@@ -290,12 +290,6 @@ PROBLEMS: Final[Messages] = {
         cause="The node with the adopted data becomes the primary.",
         remedy="remove this obstacle, or use another node",
     ),
-    "adoption_needs_level": Message(
-        "data can be adopted only at functional level {level} or higher",
-        cause="A node with an earlier release would go on with its own data.",
-        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
-        status=409,
-    ),
     "adoption_not_confirmed": Message(
         "the answer was not the name of group {group}, so no data were replaced",
         cause="The command asks before it replaces data.",

@@ -62,12 +62,6 @@ PROBLEMS: Final[Messages] = {
         cause="The name of a registered type is also the name of its file on each node.",
         remedy="begin with a letter, and use at most 64 letters, digits and . _ -",
     ),
-    "type_needs_level": Message(
-        "registered resource types need functional level {level}",
-        cause="A node with an older release would not get the type.",
-        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
-        status=409,
-    ),
     "type_outdated_here": Message(
         "resource type {type} was registered or removed, but this node still has its previous code",
         cause="A node usually needs less than a second for such a change. It needs longer if its disk is full.",

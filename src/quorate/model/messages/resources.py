@@ -265,11 +265,6 @@ PROBLEMS: Final[Messages] = {
         cause="Only secret properties and the parameters of OCF agents are stored encrypted.",
         remedy="give the value with --set if every viewer may read it; this type has these secrets: {secrets}",
     ),
-    "secret_needs_level": Message(
-        "the secret {property} needs functional level {level}",
-        cause="A node with an older release would start the resource without this value.",
-        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
-    ),
     "secret_in_clear": Message(
         "{property} of resource {resource} is not encrypted, because it was set before its type made it secret",
         cause="Everybody who can read the cluster database can read the value.",
@@ -332,11 +327,6 @@ PROBLEMS: Final[Messages] = {
     "property_needs_level": Message(
         "`{property}` needs functional level {level}",
         cause="A node with an older release would ignore or refuse the property.",
-        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
-    ),
-    "durability_needs_level": Message(
-        "`{property}` cannot be used before the upgrade of the cluster is finished",
-        cause="A node with an older release would ignore the property.",
         remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
     ),
     "too_few_standbys": Message(
