@@ -26,7 +26,7 @@ class ProgramRequest(msgspec.Struct, frozen=True, kw_only=True):
     from_root: bool = False
     """True if the program runs as root."""
     sender: Literal["program", "type", "unknown"] = "unknown"
-    """Who sent the request: a program, or the resource type's code. Hosts of release 2 do not report it."""
+    """Who sent the request: a program, or the resource type's code. `unknown` in the host's own requests."""
 
     @property
     def text(self) -> str:

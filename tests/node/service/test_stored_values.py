@@ -17,10 +17,9 @@ from quorate.control.groups.group import delete_group
 from quorate.control.groups.resource import delete_resource
 from quorate.control.queries.job_runs import list_job_runs
 from quorate.core.program_locks import ProgramLocks
-from quorate.core.stored_values import OWN_RECORD_LEVEL
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.resources.group_data import MAX_VALUE_BYTES, GroupData, StoredValue, group_data_in
+from quorate.model.resources.group_data import MAX_VALUE_BYTES
 from quorate.model.resources.job_runs import JobRun, JobRuns, key_of
 from quorate.model.resources.replication import ReplicationRecord
 from quorate.node.service.program_requests import ProgramRequests
@@ -57,16 +56,6 @@ class Owner:
         request = {"method": method, "path": f"/v1/keys/{name}", "body": body, "sender": "program"}
         return await self.ask(resource, msgspec.convert(request, ProgramRequest))
 
-    async def set_level(self, level: int) -> None:
-        assert self.world.view.cluster is not None
-        await self.world.put((keys.SPEC_CLUSTER, replace(self.world.view.cluster.record, functional_level=level)))
-
-    async def group_keys(self) -> dict[str, bytes]:
-        """Return the keys of the group, which are all that a node with release 2 reads."""
-        key = keys.GROUP_DATA + self.world.group_id("web")
-        stored = group_data_in(await self.world.store.read(keys=(key,)), key).keys
-        return {name: entry.value for name, entry in stored.items()}
-
 
 @pytest.fixture
 async def owner(tmp_path: Path) -> AsyncIterator[Owner]:
@@ -76,14 +65,10 @@ async def owner(tmp_path: Path) -> AsyncIterator[Owner]:
         properties = {"command_line": "/bin/true", "user": "root", "schedule": "0 0 1 1 *"}
         await make_resource(world, "job", type="scheduled_job", properties=properties)
         await world.assign("web", 1)
-        made = Owner(world)
-        await made.set_level(OWN_RECORD_LEVEL)
-        yield made
+        yield Owner(world)
 
 
-@pytest.mark.parametrize("level", [2, OWN_RECORD_LEVEL])
-async def test_program_cannot_read_forge_or_delete_the_record_of_a_job(owner: Owner, level: int) -> None:
-    await owner.set_level(level)
+async def test_program_cannot_read_forge_or_delete_the_record_of_a_job(owner: Owner) -> None:
     name, job = key_of(owner.ids["job"]), owner.values("job")
     for resource in ("site", "job"):
         assert (await owner.program(resource, "PUT", name, b"forged")).status == 403
@@ -111,27 +96,6 @@ async def test_program_that_uses_up_its_keys_and_its_rate_stops_no_type_and_no_a
     await owner.values("job").write(key_of(owner.ids["job"]), large)
     score = ProgramRequest(method="PUT", path="/v1/node-attributes/master-db", body=b"5", from_root=True)
     assert {(await owner.ask("site", score)).status for _ in range(20)} == {204}
-
-
-@pytest.mark.parametrize("prefix", ["job-runs/", "replicas/"])
-async def test_value_stays_for_older_nodes_and_moves_after_the_level_was_raised(owner: Owner, prefix: str) -> None:
-    name, values = prefix + owner.ids["job"], owner.values("job")
-    await owner.set_level(2)
-    former = GroupData(keys={name: StoredValue(value=b"old", version=1)}, version=1)
-    await owner.world.put((keys.GROUP_DATA + owner.world.group_id("web"), former))
-    assert await values.read(name) == b"old"
-    await values.write(name, b"during the upgrade")
-    assert await owner.group_keys() == {name: b"during the upgrade"}
-
-    await owner.set_level(OWN_RECORD_LEVEL)
-    assert await values.read(name) == b"during the upgrade"
-    await values.write(name, b"new")
-    assert (await values.read(name), await owner.group_keys()) == (b"new", {})
-
-    # A resource host keeps its release while its resources run.
-    assert (await owner.ask("job", ProgramRequest(method="GET", path=f"/v1/keys/{name}"))).body == b"new"
-    await owner.ask("job", ProgramRequest(method="PUT", path=f"/v1/keys/{name}", body=b"older host"))
-    assert await values.read(name) == b"older host"
 
 
 async def test_values_move_with_their_resource_to_another_group_and_are_deleted_with_it(owner: Owner) -> None:

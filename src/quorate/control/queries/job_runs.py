@@ -8,9 +8,7 @@ from quorate.control.execution.group_state import resource_fact
 from quorate.control.execution.lookup import find_resource, require
 from quorate.control.execution.read_context import as_of, utc_text
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.versions import functional_level
 from quorate.core.reasons import node_name
-from quorate.core.stored_values import find_value
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.problems import Refused, error
@@ -28,11 +26,9 @@ async def list_job_runs(context: Context, name: str) -> JobRunList:
     spec = require(find_resource, view, name)
     if spec.type != TYPE_NAME:
         raise Refused([error("resource_without_runs", where="resource", resource=view.resource_name(spec))])
-    places = keys.STORED_VALUES + spec.id, keys.GROUP_DATA + spec.group
-    snapshot = await read_store(context, places)
-    own, of_group = (group_data_in(snapshot, place) for place in places)
-    stored = find_value(own, of_group, key_of(spec.id), functional_level(view))
-    known = decode(stored.value, JobRuns, places[0]).runs if stored is not None else ()
+    place = keys.STORED_VALUES + spec.id
+    stored = group_data_in(await read_store(context, (place,)), place).keys.get(key_of(spec.id))
+    known = decode(stored.value, JobRuns, place).runs if stored is not None else ()
     shown = [_view(run, runs=run is known[-1] and _runs_now(view, spec, run)) for run in reversed(known)]
     return JobRunList(as_of=as_of(context), resource=view.resource_name(spec), runs=tuple(shown))
 

@@ -16,8 +16,6 @@ from typing import Final, Literal
 from quorate.control.execution.lookup import find_node
 from quorate.core.cluster_view import ClusterView
 from quorate.core.group_data import write_attribute, write_key
-from quorate.core.membership.versions import functional_level
-from quorate.core.stored_values import FORMER_PREFIXES, OWN_RECORD_LEVEL, find_value, is_former_name
 from quorate.model import keys
 from quorate.model.base import MutableState, encode
 from quorate.model.problems import Problem, error, quoted
@@ -32,6 +30,8 @@ from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, json_an
 
 KEYS: Final = "/v1/keys"
 PREFIX: Final = f"{KEYS}/"
+FORMER_PREFIXES: Final = ("job-runs/", "replicas/")
+"""Programs cannot use these keys. Versions 1.0 and 1.1 read them for a resource that has stored no value yet."""
 ATTRIBUTES: Final = "/v1/node-attributes/"
 STORE_LIMIT_S: Final = 5.0
 RETRY_S: Final = 0.05
@@ -86,8 +86,8 @@ class GroupKeys:
         if known is None:
             return refusal(409, error("assignment_over"))
         group, name = known.record.group, request.path.removeprefix(PREFIX)
-        if request.sender == "type" or (request.sender == "unknown" and is_former_name(name, resource)):
-            return await self._answer_type(resource, group, request, request_id)
+        if request.sender == "type":
+            return await self._answer_type(resource, request, request_id)
         if name.startswith(FORMER_PREFIXES):
             return refusal(403, error("group_key_reserved", key=quoted(name)))
         key = keys.GROUP_DATA + group
@@ -98,7 +98,7 @@ class GroupKeys:
                     {
                         other: {"version": str(entry.version), "size": len(entry.value)}
                         for other, entry in sorted(stored.items())
-                        if other.startswith(prefix) and not other.startswith(FORMER_PREFIXES)
+                        if other.startswith(prefix)
                     }
                 )
             case "GET":
@@ -113,27 +113,16 @@ class GroupKeys:
             case method:
                 return refusal(405, error("program_path_unknown", method=method, path=request.path))
 
-    async def _answer_type(self, resource: str, group: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        own, of_group = keys.STORED_VALUES + resource, keys.GROUP_DATA + group
-        name, level = request.path.removeprefix(PREFIX), functional_level(self._context.view)
+    async def _answer_type(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
+        own, name = keys.STORED_VALUES + resource, request.path.removeprefix(PREFIX)
         if request.method == "GET":
-            snapshot = await self._context.store.read(keys=(own, of_group), timeout_s=STORE_LIMIT_S)
-            found = find_value(group_data_in(snapshot, own), group_data_in(snapshot, of_group), name, level)
-            return _value_answer(name, found)
-
-        async def write(key: str, value: bytes | None) -> ProgramAnswer:
-            def change(data: GroupData) -> GroupData | Problem:
-                return write_key(data, name, value, request=request_id)
-
-            return await self._write(resource, key, change, request_id, "type")
-
+            return _value_answer(name, (await self._read(own))[0].keys.get(name))
         value = request.body if request.method == "PUT" else None
-        if level < OWN_RECORD_LEVEL:
-            return await write(of_group, value)
-        answer = await write(own, value)
-        if answer.version == "1" and is_former_name(name, resource) and name in (await self._read(of_group))[0].keys:
-            await write(of_group, None)  # nobody reads it any more, so a refusal does no harm
-        return answer
+
+        def change(data: GroupData) -> GroupData | Problem:
+            return write_key(data, name, value, request=request_id)
+
+        return await self._write(resource, own, change, request_id, "type")
 
     async def answer_attribute(
         self, resource: str, request: ProgramRequest, request_id: str, *, stands_by: bool = False
