@@ -75,7 +75,7 @@ def test_end_of_each_timeline_is_sent_from_the_first_file_of_the_next(
 ) -> None:
     files = " ".join(f"{timeline:08X}{number:016X}" for timeline, number in oldest.items())
     history = "1\t0/5000064\tno reason\n2\t0/50000C8\tno reason"
-    primary = read_primary([("data", "00000003", str(6 * SEGMENT), files, str(SEGMENT), history, "")])
+    primary = read_primary([("data", "00000003", str(6 * SEGMENT), files, str(SEGMENT), history)])
     assert primary is not None
     assert primary.can_continue(ReplicaPosition("data", (1, place))) == fits
 

@@ -1,10 +1,9 @@
-"""Real PostgreSQL replicas trust only each other: attacks, own certificates, new keys, and the former password."""
+"""Real PostgreSQL replicas trust only each other: attacks, own certificates, and new keys."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import hashlib
 import shutil
 import ssl
 import uuid
@@ -33,21 +32,18 @@ from real_nodes.postgresql_replicas import (
 )
 
 from quorate.adapters import pki
-from quorate.resources.postgresql import former_password
 from quorate.resources.postgresql.configuration import ReplicationSetting, replication_values
 from quorate.resources.postgresql.folders import RUN_FOLDER
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.session import QueryFailed, Session
-from quorate.resources.postgresql.tls import METHODS, Login, Proof, password_check
-from quorate.sdk.memory import MemoryContext
-from quorate.sdk.replicated_type import Promotion, Replica
+from quorate.resources.postgresql.tls import METHODS, Login, Proof
+from quorate.sdk.replicated_type import Replica
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql")]
 
 NEW_KEY = bytes(range(32, 64))
 ROLE = "user=quorate_replication"
 CHECK = "SELECT rolpassword FROM pg_authid WHERE rolname = 'quorate_replication'"
-COUNTED = "SHOW synchronous_standby_names"
 STREAMS = "SELECT application_name, issuer_dn FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) ORDER BY 1"
 
 
@@ -161,6 +157,7 @@ async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Rep
     await second.stand_by(at(1))
 
     assert await ask(1, CHECK) == "\n"
+    assert await ask(1, "SHOW quorate.name_prefix") == "quorate:\n", "standbys of versions 1.0 and 1.1 ask for it"
     await ask(1, "ALTER ROLE quorate_replication PASSWORD 'known'")
     foreign = signed(replicas.folder / "foreign", pki.make_authority("other"), "quorate_replication")
     for way in ("", "sslmode=disable", "sslmode=disable replication=true", f"sslcert={foreign} sslkey={foreign}"):
@@ -201,24 +198,6 @@ async def test_user_with_the_right_to_replicate_does_not_replace_a_replica(repli
     await second.offline()
     await second.close()
     assert not (RUN_FOLDER / second.context.resource_id).exists(), "only the owner hears of a deletion"
-
-
-@variant
-async def test_replica_has_the_name_of_its_node_for_a_primary_from_before_release_3(replicas: Replicas) -> None:
-    first, second = replicas[1], replicas[2]
-    await first.create()
-    await replicas.promote(1, 1)
-    await ask(1, "ALTER ROLE quorate_replication SET quorate.name_prefix = ''")
-    await second.rebuild(at(1))
-    assert (await ask(1, STREAMS)).startswith("n2|")
-    assert await first.followers() == {}, "this primary would not count it for commits"
-    await ask(1, "ALTER ROLE quorate_replication RESET ALL")
-    await second.stand_by(at(1))
-
-    async def follows() -> bool:
-        return "n2" in await first.followers()
-
-    await watch(replicas, 1, 2, follows)
 
 
 @variant
@@ -274,62 +253,6 @@ async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_s
     await check_key_replacement(replicas)
     await first.offline()
     await check_false_primaries(replicas, server)  # even the key of the real server is not enough
-
-
-@variant
-async def test_replicas_change_from_the_former_password_without_a_lost_commit(
-    replicas: Replicas, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    first, second = replicas[1], replicas[2]
-    await replicas.start(2)
-    password = hashlib.pbkdf2_hmac("sha256", b"chosen", b"quorate replication", 20_000).hex()
-    await ask(1, f"ALTER ROLE quorate_replication PASSWORD '{password_check(password, 'db')}'")
-    await ask(1, "CREATE TABLE written (number bigint)")
-    for replica in (first, second):  # the new version finds these data, and the secret
-        await replica.offline()
-        context = replica.context
-        assert isinstance(context, MemoryContext)
-        await replica.open()
-        context.resource_id, context.secrets = "db", {"replication_password": "chosen"}
-    first.promotion = Promotion(1, ("n2",), 1)
-    async with asyncio.TaskGroup() as tasks:
-        online = tasks.create_task(first.online())
-        await second.stand_by(at(1))
-        # The primary accepts certificates until it has found the password. A standby that was so quick logs in again
-        # when its resource host asks it.
-        while not online.done():
-            await second.position()
-            assert await second.fits()
-    writers = Writers(1)
-    writers.start(1)
-
-    async def is_told() -> bool:
-        return "127.0.0.1 still log in with replication_password" in first.problem()
-
-    async def is_over() -> bool:
-        return "sslmode='verify-ca'" in await ask(2, "SHOW primary_conninfo") and not first.problem()
-
-    old_node = f"{ROLE} password={password}"
-    session = await Session.open(f"host=127.0.0.1 port={PORT} {old_node} replication=true")
-    monkeypatch.setattr(former_password, "UNUSED_S", 0.0)
-    await watch(replicas, 1, 2, is_told)
-    await writers.more()
-    assert await refusal(old_node) == ""
-    assert await ask(1, COUNTED) == 'ANY 1 ("quorate:n2", "n2")\n', "an old node has no other name"
-    session.close()
-    await watch(replicas, 1, 2, is_over)
-    await writers.more()
-    assert await refusal(old_node)
-    assert (first.problem(), await ask(1, CHECK)) == ("", "\n")
-    await first.followers()
-    assert await ask(1, COUNTED) == 'ANY 1 ("quorate:n2")\n'
-
-    await first.terminate()
-    await writers.stop()
-    await check_false_primaries(replicas, signed(replicas.folder / "false", pki.make_authority("other"), "server"))
-    await replicas.sealed_positions(2)
-    await replicas.promote(2, 2)
-    check_nothing_lost(await writers.lost(2))
 
 
 async def test_functions_and_operators_of_users_never_run_with_the_rights_of_the_resource(replicas: Replicas) -> None:

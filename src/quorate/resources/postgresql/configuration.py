@@ -69,8 +69,6 @@ class ReplicationSetting(LocalValue, kw_only=True):
     primary: Replica | None = None
     login: Login | None = None
     """The credentials with which the replica connects to `primary`."""
-    uses_prefix: bool = True
-    """False if `primary` runs a release before 3, which recognizes a standby only by its bare node name."""
     admits_clients: bool = False
     copies_slots: bool = False
     """True if the replica has a slot on `primary`, and synchronizes its logical slots."""
@@ -112,7 +110,7 @@ def main_file(settings: Settings, folder: str, log_disk_bytes: int, version: str
         **archive_settings(settings.backup_options, settings.given, folder),
         **settings.given,
         **fixed_values(settings, copies_slots=False),
-        "quorate.name_prefix": NAME_PREFIX,
+        "quorate.name_prefix": NAME_PREFIX,  # without it, standbys of versions 1.0 and 1.1 use their bare node names
         "hba_file": f"{folder}/{ACCESS}",
         "ident_file": f"{folder}/{USER_NAMES}",
         "unix_socket_directories": f"{folder}/{SOCKET_FOLDER}",
@@ -141,7 +139,7 @@ def replication_file(setting: ReplicationSetting, settings: Settings, folder: st
 def replication_values(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> tuple[str, ...]:
     """Return the value of each parameter in `CHANGING`."""
     primary, login = setting.primary, setting.login
-    name = standby_name(node) if setting.uses_prefix else node
+    name = standby_name(node)
     source = _receiver_connection(primary, login, settings, folder, name) if primary and login else ""
     return str(setting.number), setting.acknowledged_by, source
 

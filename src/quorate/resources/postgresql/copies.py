@@ -56,8 +56,6 @@ class Copies:
         self._folders = folders
         self._server = server
         self._logins = logins
-        self.knows_prefix = True
-        """False if the primary that last responded recognizes a standby only by its bare node name."""
 
     async def ask(self, primary: Replica) -> PrimaryState | None:
         """Query a primary's WAL state. Return None if it does not respond, or is not promoted soon."""
@@ -73,9 +71,7 @@ class Copies:
             )
             return None
         self.refusal, self.silence = "", "" if rows else f"the server on {primary.node} is no primary"
-        if (state := read_primary(rows)) is not None:
-            self.knows_prefix = state.knows_prefix
-        return state
+        return read_primary(rows)
 
     async def answers_at(self, primary: Replica, wanted: Settings) -> bool:
         """Return True if the primary responds on the port in `wanted`."""

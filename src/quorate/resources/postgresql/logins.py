@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.configuration import ROLE
-from quorate.resources.postgresql.former_password import FormerPassword
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.tls import Login, Proof, files_of_administrator, password_check
 from quorate.sdk.authority import Credentials, NoCredentials
@@ -15,7 +14,6 @@ class Logins:
     """The replication logins of one replica. Call `renew` before any other method."""
 
     def __init__(self, context: Context, server: Server) -> None:
-        self.former = FormerPassword(context, server)
         self.accepted: Login | None = None
         """The login that another replica last accepted."""
         self._context, self._server = context, server
@@ -39,27 +37,21 @@ class Logins:
     @property
     def demanded(self) -> Proof:
         """Return the authentication method that this server requires of other replicas."""
-        if self.former.password:
-            return "password"
         return "bound password" if files_of_administrator(self._server.settings) else "certificate"
 
     def begin_as_primary(self, generation: int) -> tuple[str, ...]:
         """Return the statements with which a new primary lets the replicas log in."""
-        self.former.begin_as_primary()
         self._stored_check = self._password_check
         return statements.prepare_role(generation), *statements.set_password(self._stored_check)
 
     async def step_as_primary(self) -> None:
         """Keep the replication role's password up to date. Raise QueryFailed."""
-        await self.former.end_if_unused()
         if (wanted := self._password_check) != self._stored_check:
             await self._server.query(*statements.set_password(wanted))
             self._stored_check = wanted
 
     async def problem(self) -> str:
         """Return any problem with the replication logins to this primary, or "". Raise QueryFailed."""
-        if users := self.former.users:
-            return f"the replicas at {users} still log in with replication_password, which is not safe; upgrade them"
         names = ", ".join(name for (name,) in await self._server.query(statements.IGNORED_TLS))
         return names and f"ALTER SYSTEM cannot set {names}; use the property settings"
 
@@ -68,11 +60,11 @@ class Logins:
         """Return the SCRAM verifier that a primary stores for the role, or "" if the role must have no password."""
         if self.demanded == "certificate":
             return ""
-        return password_check(self.former.password or self.credentials.passwords[0], self._context.resource_id)
+        return password_check(self.credentials.passwords[0], self._context.resource_id)
 
     def is_final(self, login: Login | None) -> bool:
         """Return True if a standby that streams with this login does not need to try another one."""
-        return login is not None and login.proof != "password" and login in self.possible
+        return login is not None and login in self.possible
 
     @property
     def possible(self) -> list[Login]:
@@ -80,10 +72,8 @@ class Logins:
 
         The primary may have different properties, or be one step ahead or behind in a key rotation.
         """
-        issuer, former = self.credentials.issuers[0], self.former.password
+        issuer = self.credentials.issuers[0]
         plain = [Login("certificate", issuer)]
         bound = [Login("bound password", issuer, password) for password in self.credentials.passwords]
         logins = [*bound, *plain] if files_of_administrator(self._server.settings) else [*plain, *bound]
-        if former:  # by presenting its certificate, a replica shows that it does not need this password
-            logins = [Login("bound password", issuer, former), *logins, Login("password", issuer, former)]
-        return sorted(logins, key=lambda login: login != self.accepted or login.proof == "password")
+        return sorted(logins, key=lambda login: login != self.accepted)

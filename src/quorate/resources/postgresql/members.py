@@ -17,7 +17,6 @@ from quorate.resources.postgresql.configuration import (
     slot_name,
     standby_name,
 )
-from quorate.resources.postgresql.former_password import FormerPassword
 from quorate.resources.postgresql.lag import Lags
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.setting import LoadedSetting
@@ -47,11 +46,11 @@ def without_backlog(applied: Mapping[str, int], members: Collection[str], copies
 class Members:
     """The synchronous standbys of a primary. All methods raise QueryFailed or ResourceFailed."""
 
-    def __init__(self, context: Context, server: Server, setting: LoadedSetting, former: FormerPassword) -> None:
+    def __init__(self, context: Context, server: Server, setting: LoadedSetting) -> None:
         self.problem = ""
         """A warning about a session that has impersonated a standby since this primary started, or ""."""
         self.lags = Lags()
-        self._context, self._server, self._setting, self._former = context, server, setting, former
+        self._context, self._server, self._setting = context, server, setting
         self._names: tuple[str, ...] = ()
         self._copies = 0
         self._unprotected_until = 0
@@ -77,8 +76,8 @@ class Members:
         return replace(self._setting.current, acknowledged_by=wanted, slots_of_members=slots)
 
     def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the application names of these nodes. A replica from before release 3 uses its bare node name."""
-        return (*map(standby_name, nodes), *(nodes if self._former.password else ()))
+        """Return the application names of these nodes."""
+        return tuple(map(standby_name, nodes))
 
     async def _wait_for(self, end: int) -> None:
         names, copies = self._standbys(self._names), self._copies

@@ -163,8 +163,6 @@ class PrimaryState(LocalValue, kw_only=True):
     """The start LSN of the oldest WAL segment on each timeline that has one."""
     earlier: Mapping[int, int]
     """The end LSN of each ancestor timeline."""
-    knows_prefix: bool
-    """True if the primary expects standby names with `NAME_PREFIX`."""
 
     def can_continue(self, position: ReplicaPosition) -> bool:
         """Return True if a standby at this position has not diverged, and the primary has all the WAL that it needs."""
@@ -190,8 +188,7 @@ SELECT (SELECT system_identifier FROM pg_control_system()), left(file, 8), pg_cu
 (SELECT string_agg(oldest, ' ') FROM (SELECT min(name COLLATE "C") AS oldest FROM pg_ls_waldir()
 WHERE name ~ '^[0-9A-F]{24}$' GROUP BY left(name, 8)) AS files),
 pg_size_bytes(current_setting('wal_segment_size')),
-convert_from(pg_read_binary_file('pg_wal/' || left(file, 8) || '.history', 0, 1000000, true), 'UTF8'),
-current_setting('quorate.name_prefix', true)
+convert_from(pg_read_binary_file('pg_wal/' || left(file, 8) || '.history', 0, 1000000, true), 'UTF8')
 FROM own"""
 """The query for a primary's `PrimaryState`. A standby returns no row."""
 
@@ -200,7 +197,7 @@ def read_primary(rows: list[Row]) -> PrimaryState | None:
     """Parse the result of `PRIMARY_QUERY`. Return None if the server is not a primary."""
     if not rows:
         return None
-    data, generation, end, oldest, file_bytes, history, prefix = rows[0]
+    data, generation, end, oldest, file_bytes, history = rows[0]
     branches = (line.split() for line in history.splitlines())
     return PrimaryState(
         data=data,
@@ -211,5 +208,4 @@ def read_primary(rows: list[Row]) -> PrimaryState | None:
             for name in oldest.split()
         },
         earlier={int(words[0]): log_place(words[1]) for words in branches if len(words) > 1 and words[0].isdigit()},
-        knows_prefix=bool(prefix),
     )

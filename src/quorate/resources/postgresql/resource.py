@@ -100,7 +100,7 @@ class Postgresql(ReplicatedType):
         )
         self._logins = Logins(self.context, self._server)
         self._setting = LoadedSetting(self.context, self._folders, self._server, self._logins)
-        self._members = Members(self.context, self._server, self._setting, self._logins.former)
+        self._members = Members(self.context, self._server, self._setting)
         self._log = ServerLog(self._server)
         self._backups = Backups(self.context, self._folders, self._server, lambda: self.read_settings(Settings))
         self._copies = Copies(self.context, self._folders, self._server, self._logins)
@@ -212,7 +212,7 @@ class Postgresql(ReplicatedType):
                 primary, tablespaces, lambda: self._backups.copy(ask, after_adoption=after_adoption)
             )
             await self._changes.look_at_programs(settings)  # the copied data determine the version
-            await self._setting.write(primary, uses_prefix=self._copies.knows_prefix)
+            await self._setting.write(primary)
             await self._server.start(standby=True)
             # The copied files become consistent only by replaying the primary's WAL.
             self._copies.progress = "reading the log of the primary"
@@ -281,15 +281,13 @@ class Postgresql(ReplicatedType):
             position = self._sealed_at or await self._standby_position()
             if position is None:
                 return False
-            with contextlib.suppress(QueryFailed):
-                await self._logins.former.look()
             if (primary := await self._copies.ask(self._followed)) is None:
                 return False
             self._fits = primary.can_continue(position)
             await self._setting.write_credentials()  # the primary has just accepted them
         source, login = (self._followed, self._logins.accepted) if self._fits and self._followed else (None, None)
         wanted = replace(self._setting.current, primary=source, login=login, admits_clients=self._fits)
-        wanted = replace(wanted, uses_prefix=self._copies.knows_prefix, copies_slots=self._server.copies_slots)
+        wanted = replace(wanted, copies_slots=self._server.copies_slots)
         if not self._setting.is_used(wanted):
             self._is_sealed, self._sealed_at = False, None
             try:

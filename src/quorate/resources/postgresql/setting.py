@@ -68,7 +68,7 @@ class LoadedSetting:
         """Return True if the server is known to use this configuration."""
         return self._is_loaded and replace(setting, number=self.current.number) == self.current
 
-    async def write(self, primary: Replica | None = None, *, uses_prefix: bool = True, readers: bool = False) -> None:
+    async def write(self, primary: Replica | None = None, *, readers: bool = False) -> None:
         """Write all files for the next start, with commits blocked.
 
         With `readers`, or if it follows a primary, the server will admit clients. It must then start as a standby.
@@ -79,7 +79,6 @@ class LoadedSetting:
             number=self.current.number + 1,
             primary=primary,
             login=login,
-            uses_prefix=uses_prefix,
             admits_clients=readers or primary is not None,
         )
         self._written = {}
@@ -142,11 +141,9 @@ class LoadedSetting:
 
     async def load_credentials(self) -> None:
         """Reload renewed credentials, and terminate the sessions that use previous ones. Raise QueryFailed."""
-        await self._logins.former.look()
         await self.write_credentials()
-        if not self._logins.former.password:
-            for address, _ in await self._server.query(end_untrusted_replicas(self._logins.credentials.issuers)):
-                self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
+        for address, _ in await self._server.query(end_untrusted_replicas(self._logins.credentials.issuers)):
+            self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
         if (wanted := await self._logins_in_files()) != self._loaded_logins:
             try:
                 await self._server.join_authorities()

@@ -121,10 +121,6 @@ END $$"""
 _SESSIONS_OF_REPLICAS: Final = f"""pg_stat_activity JOIN pg_stat_ssl USING (pid)
 WHERE usename = '{ROLE}' AND client_addr IS NOT NULL"""
 
-WITHOUT_CERTIFICATE: Final = f"""SELECT DISTINCT host(client_addr) FROM {_SESSIONS_OF_REPLICAS}
-AND issuer_dn IS NULL ORDER BY 1"""  # noqa: S608 - all words are our own
-"""The query for the addresses of the standbys that are connected without a certificate."""
-
 
 def end_untrusted_replicas(issuers: tuple[str, ...]) -> str:
     """Return the statement that terminates standby sessions whose certificate is not signed by one of these CAs.

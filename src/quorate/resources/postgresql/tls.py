@@ -28,17 +28,15 @@ ALL_AUTHORITIES: Final = "socket/authorities.pem"
 START_SETTINGS: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
 """The administrator's settings that determine how replicas authenticate. Changing them needs a restart."""
 
-Proof = Literal["certificate", "bound password", "password"]
+Proof = Literal["certificate", "bound password"]
 """How a server and a standby authenticate each other.
 
 - `certificate`: both present a certificate from the resource's CA.
-- `bound password`: the standby presents its certificate, and both know the password (SCRAM with channel binding).
-- `password`: only the standby proves that it knows the password. See `FormerPassword`."""
+- `bound password`: the standby presents its certificate, and both know the password (SCRAM with channel binding)."""
 
 METHODS: Final[Mapping[Proof, tuple[str, str]]] = {
     "certificate": ("hostssl", "cert"),
     "bound password": ("hostssl", "scram-sha-256 clientcert=verify-full"),
-    "password": ("host", "scram-sha-256"),
 }
 """The connection type and method in `pg_hba.conf` for each authentication method."""
 
@@ -79,8 +77,6 @@ def client_values(login: Login, folder: str, certificate: str) -> dict[str, str]
             return values | {"sslmode": "verify-ca", "sslrootcert": authorities, "channel_binding": "disable"}
         case "bound password":  # libpq then rejects any other password request, and a server that sends none
             return values | {"sslmode": "require", "channel_binding": "require"}
-        case "password":
-            return values | {"sslmode": "prefer", "sslcert": nothing}
 
 
 def password_check(password: str, resource_id: str) -> str:
