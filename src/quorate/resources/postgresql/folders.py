@@ -213,7 +213,6 @@ class Folders:
         def work() -> None:
             user = pwd.getpwnam(settings.user)
             with locate_file(str(self.run / SOCKET_FOLDER), make_folders=True) as location:
-                os.chown(self.run, os.geteuid(), os.getegid())  # an earlier release gave it to the user
                 with contextlib.suppress(FileExistsError):
                     os.mkdir(location.name, 0o755, dir_fd=location.folder)
                 os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
