@@ -300,6 +300,6 @@ PARSERS: Final = {
     "name of a mounted folder": Parser(read_mounts, (b"ann/my files",)),
     "list of programs that must end": Parser(
         in_file(lambda path: Holdings(path, "b")),
-        (encode({"incarnation": "1.a", "boot_id": "b", "held": [{"resource": "r", "holding": HELD}]}),),
+        (encode({"incarnation": "1.a", "boot_id": "b", "held": [{"host": "h", "resource_id": "r", "holding": HELD}]}),),
     ),
 }

@@ -39,27 +39,11 @@ def test_next_sentinel_of_the_same_boot_knows_all_holdings(tmp_path: Path) -> No
     before = Holdings(tmp_path / "holdings", "boot-1")
     before.begin_incarnation("1.a")
     before.add(ADDRESS, "web")
-    before.add(PROCESS, "db")
+    before.add(PROCESS, "db", "resource-1")
     before.remove(ADDRESS)
     after = Holdings(tmp_path / "holdings", "boot-1")
     assert (after.incarnation, after.same_boot, after.held) == ("1.a", True, {PROCESS: "db"})
-
-
-@pytest.mark.parametrize("named", [True, False])
-def test_list_of_an_earlier_release_with_other_names_is_valid(tmp_path: Path, named: bool) -> None:
-    path = tmp_path / "holdings"
-    before = Holdings(path, "boot-1")
-    before.begin_incarnation("1.a")
-    before.add(PROCESS, "db", "resource-1")
-    content = json.loads(path.read_text())
-    for item in content["held"]:
-        item["resource"], own = item.pop("host"), item.pop("resource_id")
-        item |= {"used_by": own} if named else {}
-    path.write_text(json.dumps(content))
-    after = Holdings(path, "boot-1")
-    assert (after.same_boot, after.held, after.resources) == (
-        True, {PROCESS: "db"}, {PROCESS: "resource-1" if named else ""},
-    )  # fmt: skip
+    assert after.resources == {PROCESS: "resource-1"}
 
 
 def test_after_a_reboot_no_holdings_are_left_and_the_incarnation_is_known(tmp_path: Path) -> None:
@@ -87,7 +71,7 @@ def test_truncated_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Pa
 
 @pytest.mark.parametrize(
     "held",
-    [None, {}, [{}], [{"holding": {"kind": "planet"}, "resource": "x"}], [{"holding": None, "resource": "x"}], ["x"]],
+    [None, {}, [{}], [{"holding": {"kind": "planet"}, "host": "x"}], [{"holding": None, "host": "x"}], ["x"]],
 )
 def test_invalid_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Path, held: object) -> None:
     path = tmp_path / "holdings"

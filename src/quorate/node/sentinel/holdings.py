@@ -77,11 +77,9 @@ class Holdings:
             self.incarnation = str(raw["incarnation"])
             self.same_boot = raw["boot_id"] == self._boot_id
             if self.same_boot:
-                # Lists of earlier releases are valid, because an upgrade needs no reboot. They have the host under
-                # `resource`, and the resource under `used_by`, or not at all.
                 items = [(holding_from_json(item["holding"]), item) for item in raw["held"]]
-                self.held = {own: str(item["host"] if "host" in item else item["resource"]) for own, item in items}
-                self.resources = {own: str(item.get("resource_id", item.get("used_by", ""))) for own, item in items}
+                self.held = {own: str(item["host"]) for own, item in items}
+                self.resources = {own: str(item["resource_id"]) for own, item in items}
         except FileNotFoundError:
             return
         except (ValueError, KeyError, TypeError, RecursionError, BadHoldingMessage):
