@@ -72,9 +72,6 @@ class ResourceRun(MutableState):
     _passed_before_change: bool = False
     _group_digest: str = ""
     _digest_of: ResourceSpec | None = None
-    _was_online: bool = False
-    """True if an older release reported the resource as online without digests. The current spec then counts as
-    proven."""
     retry_noted: float | None = None
     """The late retry whose wall-clock time is cached in `retry_at_s`. Recalculating it in every step would give a
     slightly different value each time."""
@@ -118,10 +115,7 @@ class ResourceRun(MutableState):
         """
         if self._digest_of is not spec:
             self._digest_of, self.digest, self.check_id = spec, digest_of(spec), check_id_of(spec)
-        shown = (
-            (self.starting_digest or self.digest) if self.state == "online" else self.digest if self._was_online else ""
-        )
-        self._was_online = False
+        shown = (self.starting_digest or self.digest) if self.state == "online" else ""
         if shown in self.proven_digests and spec.tries_values:
             shown = self.digest  # it keeps running, perhaps for months, with a change that every node has tried
         if not shown and self.digest in proven_anywhere:
@@ -220,7 +214,6 @@ class ResourceRun(MutableState):
         self.changed_at_s, self.failed_at_s = known.changed_at_s, known.failed_at_s
         self.last_fail_request, self.proven_digests = known.fail_request, known.proven_digests
         self.proven_checks, self.starting_digest = known.proven_checks, known.started_with
-        self._was_online = known.state == "online" and not known.proven_digests
         self.start_ms, self.stop_ms = known.start_ms, known.stop_ms
 
     def fact(self, now: float, wall_s: float) -> ResourceFact:
