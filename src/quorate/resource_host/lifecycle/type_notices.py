@@ -20,8 +20,6 @@ def notices(type_object: ResourceType, before: Open, now: Open) -> Iterator[Noti
     """
     if before.name != now.name:
         yield "renamed", partial(type_object.renamed, before.name)
-    if not before.group_id or not now.group_id:
-        return  # a daemon of an older release does not send group ids
     if before.group_id != now.group_id:
         yield "leaving group", partial(type_object.leaving_group, before.group)
         yield "joining group", partial(type_object.joining_group, now.group)
