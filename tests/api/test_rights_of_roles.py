@@ -213,9 +213,9 @@ async def test_forwarded_request_has_only_the_role_of_its_caller_and_never_gets_
                 assert (answer.status_code != 403) == may, (role, route.path, answer.text)
             for path in (EVENTS_PATH, METRICS_PATH):
                 assert codes(await http.get(path)) == {"not_forwardable"}
-    async with _as_node(rest, {ON_BEHALF_OF: "ann"}) as former_version:
-        assert (await former_version.get("/v1/nodes/1/facts")).is_success
-        assert (await former_version.get("/v1/keys")).status_code == 403
+    async with _as_node(rest, {ON_BEHALF_OF: "ann"}) as without_role:
+        for path in ("/v1/nodes/1/facts", "/v1/keys"):
+            assert (await without_role.get(path)).status_code == 403
     async with rest.remote("viewer") as http:
         claimed = {ON_BEHALF_OF: "root", WITH_ROLE: "administrator"}
         assert codes(await http.get("/v1/nodes/1/machine", headers=claimed)) == {"not_allowed"}, "only nodes forward"

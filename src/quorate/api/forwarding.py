@@ -41,8 +41,7 @@ def forwarded_caller(sender: Caller, headers: Mapping[str, str]) -> Caller | Non
     name, role = unquote(headers.get(ON_BEHALF_OF, "")), headers.get(WITH_ROLE)
     if not sender.is_node or (not name and role is None):
         return None
-    # During an upgrade, a node with the previous version sends no role. It has checked the role itself.
-    granted = sender.role if role is None else Role.__members__.get(role.upper(), Role.NOBODY)
+    granted = Role.__members__.get((role or "").upper(), Role.NOBODY)
     return Caller(name, granted, is_forwarded=True, credential=unquote(headers.get(WITH_CREDENTIAL, "")))
 
 
