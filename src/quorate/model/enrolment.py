@@ -77,10 +77,10 @@ class TokenRecord(Value, frozen=True, kw_only=True):
     revoked_at: str = ""
     """The time at which the token was revoked, so that no machine can join with it. Empty if it was not revoked."""
     keys_number: int = 0
-    """The number of the shared keys when the token was created. 0 in records of older releases."""
+    """The number of the shared keys when the token was created."""
     credential: str = ""
     """The author's password or certificate. An unused token is valid only as long as that is. Empty if root created
-    the token on a node, and in records of older releases."""
+    the token on a node."""
 
 
 class AuditRecord(Value, frozen=True, kw_only=True):

@@ -71,7 +71,7 @@ def enrol(
         known = view.nodes.get(record.node)
         if known is None:
             raise Refused([error("token_of_removed_node", where="token")])
-        if 0 < record.keys_number < newest_key_number(view):
+        if record.keys_number < newest_key_number(view):
             # The response contains the shared keys, and an evicted node could replay a request that it once handled.
             raise Refused([error("token_refused", where="token")])
         return no_change(_enrolled(view, cluster.record, known.record))
@@ -156,7 +156,7 @@ def check_token(
         raise Refused([error("token_refused", where="token")])
     if record.revoked_at and not record.used_by:
         raise Refused([error("token_revoked", where="token", at=record.revoked_at)])
-    if not record.used_by and 0 < record.keys_number < newest_key_number(view):
+    if not record.used_by and record.keys_number < newest_key_number(view):
         # An evicted machine may know the token: it may have created it, or a joining machine may have sent it there.
         raise Refused([error("token_older_than_keys", where="token")])
     if record.use != use:

@@ -130,7 +130,7 @@ def _view(view: ClusterView, item: KeyValue, valid: Container[str], now_s: float
     if record is None:
         return TokenView(id=token_id, state="damaged")
     state: TokenState = "expired" if record.expires_s < now_s else "open"
-    if state == "open" and 0 < record.keys_number < newest_key_number(view):
+    if state == "open" and record.keys_number < newest_key_number(view):
         state = "outdated"
     if record.revoked_at or (state == "open" and record.credential and record.credential not in valid):
         state = "revoked"
