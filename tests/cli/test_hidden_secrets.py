@@ -76,7 +76,7 @@ def test_value_of_a_secret_is_never_shown_logged_or_recorded(
     database = line.do(line.world.store.read(prefixes=("",))).items
     found = {
         "output of a command": "".join(line.printed),
-        "log of the service": capsys.readouterr().err,
+        "log of the daemon": capsys.readouterr().err,
         "log of a library": caplog.text,
         "report of a host": repr((host.reports, host.logged)),
         "event": "".join(encode(event).decode() for event in line.world.recent_events(1000)),

@@ -61,7 +61,7 @@ def words(given: str = "") -> list[str]:
 def test_client_uses_given_endpoint_then_environment_then_local_socket_then_profile(
     root: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with pytest.raises(NoConnection, match="no service runs on this machine"):
+    with pytest.raises(NoConnection, match="no daemon runs on this machine"):
         find_endpoints()
     profile("alpha", "https://10.0.0.1:7400", "https://10.0.1.1:7400")
     assert words() == ["https://10.0.0.1:7400", "https://10.0.1.1:7400"]

@@ -53,7 +53,7 @@ def test_only_a_node_that_a_fault_affects_may_stop_its_groups() -> None:
 
 def test_node_that_stops_its_groups_by_order_without_a_fault_is_needless() -> None:
     world = settled()
-    world.ends(world.nodes[4], "ordered by the service")
+    world.ends(world.nodes[4], "ordered by the daemon")
     assert world.checker.needless
 
 

@@ -57,7 +57,7 @@ class ThreeNodes(WebServerDemo):
         owner = scenario.owner()
         self.step(f"the web server on {owner.name} crashes", self._crash, limit_ms=SLACK_MS)
         self.step(
-            f"the service process of {owner.name} is killed",
+            f"the daemon of {owner.name} is killed",
             lambda: lab.kill(owner.name, ["service"]),
             limit_ms=0.0,
             changes=False,
@@ -72,7 +72,7 @@ class ThreeNodes(WebServerDemo):
             )
             self.check("the web server has kept its process", held=server in group_processes(lab, owner))
         self.step(
-            f"sentinel, service and resource host of {owner.name} are killed together",
+            f"sentinel, daemon and resource host of {owner.name} are killed together",
             lambda: lab.kill(owner.name, ["sentinel", "service", "host"]),
             limit_ms=self.bound_ms,
         )

@@ -141,7 +141,7 @@ def harden(options: Mapping[str, object]) -> None:
             log("no real-time priority (CAP_SYS_NICE is missing); heartbeats may be late if this machine is busy")
     if not can_raise_priority():
         log(
-            "service and database have no priority (CAP_SYS_NICE is missing); a single node may lose its lease "
+            "the daemon and etcd have no priority (CAP_SYS_NICE is missing); a single node may lose its lease "
             "if the machine is busy"
         )
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

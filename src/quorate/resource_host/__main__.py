@@ -30,11 +30,9 @@ def _optional_path(text: str) -> Path | None:
 
 
 def _settings(arguments: list[str]) -> HostSettings:
-    parser = argparse.ArgumentParser(
-        prog="quorate.resource_host", description="Run resources on behalf of the cluster service."
-    )
+    parser = argparse.ArgumentParser(prog="quorate.resource_host", description="Run resources on behalf of the daemon.")
     parser.add_argument("--name", required=True, help="name of this host")
-    parser.add_argument("--socket", required=True, type=Path, help="path of the socket for the service")
+    parser.add_argument("--socket", required=True, type=Path, help="path of the socket for the daemon")
     parser.add_argument("--lease", required=True, type=_optional_path, help="path of the sentinel's lease page, or -")
     parser.add_argument(
         "--holdings",

@@ -130,7 +130,7 @@ MANIFEST: Final = Manifest(
         ),
         number_property(
             "open_files",
-            "how many files each process may have open; 0: the limit of the cluster service",
+            "how many files each process may have open; 0: the limit of the daemon",
             unit="files",
             default=0,
             maximum=1_048_576,

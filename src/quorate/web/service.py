@@ -142,7 +142,7 @@ class Service:
             answer = await self._http.send(request)
         except NoAnswer as problem:
             if changes and problem.was_sent:
-                lost = error("answer_lost", receiver="the service of this node", problem=problem)
+                lost = error("answer_lost", receiver="the daemon of this node", problem=problem)
                 raise NotDone(504, (lost,)) from problem
             raise NotDone(503, (error("service_silent", problem=problem),)) from problem
         if answer.status >= 300:

@@ -67,7 +67,7 @@ def test_new_incarnation_starts_only_when_the_former_one_has_ended() -> None:
     lease = member()
     lease.acknowledged(ack(LEADER, 1.0), 1.0)
     effects = lease.follow(Order(serial=2, incarnation="1.b", up=True, epoch=4, coordinator=2), 1.1)
-    assert effects == (EndAll("1.a", "the service asks for a new incarnation"),)
+    assert effects == (EndAll("1.a", "the daemon asks for a new incarnation"),)
     assert lease.order.incarnation == "1.a"
     lease.all_ended("1.a", 1.2)
     assert lease.order.incarnation == "1.b"

@@ -84,7 +84,7 @@ def test_incarnation_ends_if_the_kernel_does_not_confirm_the_freeze() -> None:
 
 def test_suspended_node_that_must_leave_kills_without_thawing() -> None:
     lease = suspended()
-    assert lease.follow(replace(lease.order, serial=2, end_all=True), 4.0) == (EndAll("1.a", "ordered by the service"),)
+    assert lease.follow(replace(lease.order, serial=2, end_all=True), 4.0) == (EndAll("1.a", "ordered by the daemon"),)
     assert (lease.settled(FROZEN, 4.1), renew(lease, 4.2)) == ((), ())
 
 

@@ -109,7 +109,7 @@ def remedies(nodes: Nodes) -> list[str]:
 async def test_all_nodes_have_the_same_new_keys_after_a_replacement(nodes: Nodes) -> None:
     before = key_files.read_keys(nodes.folders[1])
     await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
-    assert remedies(nodes) == ["wait; if the step does not end, see the log of the service on the named node"]
+    assert remedies(nodes) == ["wait; if the step does not end, see the log of the daemon on the named node"]
     await nodes.run()
     assert remedies(nodes) == []
     held = [key_files.read_keys(folder) for folder in nodes.folders.values()]

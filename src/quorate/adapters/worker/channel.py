@@ -90,7 +90,7 @@ class _Channel:
         return _Proxy, (len(self.targets) - 1,)
 
 
-_to_service: Final = ContextVar[_Channel]("channel to the service")
+_to_service: Final = ContextVar[_Channel]("channel to the daemon")
 
 
 class _Proxy:

@@ -89,7 +89,7 @@ class Phase(Enum):
     An incarnation goes through the phases in this order and can skip some. Only a suspension leads back.
     """
 
-    NONE = "the service has not named an incarnation yet"
+    NONE = "the daemon has not named an incarnation yet"
     WAITING = "the incarnation never had a lease, so nothing of it runs"
     GRANTED = "the incarnation has a lease; everything ends or is frozen when the lease expires"
     SUSPENDING = "the lease has expired; some groups are being frozen, and the others are being ended"
@@ -297,7 +297,7 @@ class Lease:
             return ()  # a service that does not know this node's incarnation yet cannot give orders about it
         if order.incarnation != former and self.phase in MAY_RUN:
             self._next_order = order
-            return self._end("the service asks for a new incarnation", now)
+            return self._end("the daemon asks for a new incarnation", now)
         # the sentinel learned this epoch from a coordinator's heartbeat; the service does not know it yet
         if order.epoch < self.order.epoch:
             order = self._as_of_epoch(order, self.order.epoch, self.order.coordinator, self.order.acknowledge)
@@ -313,7 +313,7 @@ class Lease:
         if order.release_role:
             self.released_epoch = max(self.released_epoch, order.epoch)
         if order.end_all and not self.revoked:
-            return self._end("ordered by the service", now)
+            return self._end("ordered by the daemon", now)
         return self._renew_as_coordinator(now)
 
     def renew(self, renewal: Renewal, now: float) -> tuple[Effect, ...]:

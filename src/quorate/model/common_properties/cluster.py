@@ -74,7 +74,7 @@ CLUSTER_PROPERTIES: Final = (
     settable("ignore_persistent_state_on_startup", "IgnorePersistentStateOnStartup",
         "all groups stay offline when the cluster forms"),
     settable("log_level", "ClusterLogLevel",
-        "what the services log: nothing (0), errors (1), warnings (2), events (3), details (4), requests (5)", 0, 5),
+        "what the daemons log: nothing (0), errors (1), warnings (2), events (3), details (4), requests (5)", 0, 5),
     settable("time_zone", "",
         "time zone of failback windows, such as Europe/Berlin; empty: time zone of the coordinator"),
 )

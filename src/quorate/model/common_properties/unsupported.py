@@ -38,7 +38,7 @@ NOT_OFFERED: Final = (
     UnsupportedProperties("cluster", "BackupInProgress", _OTHERWISE,
         "a backup takes only moments; see backup_interval_min"),
     UnsupportedProperties("cluster", "ClusSvcHangTimeout HangRecoveryAction ClusSvcHeartbeatTimeout", _OTHERWISE,
-        "a service that hangs is restarted after 1 s (2 s with profile wide), and resources stay online"),
+        "a daemon that hangs is restarted after 1 s (2 s with profile wide), and resources stay online"),
     UnsupportedProperties("cluster",
         "ClusSvcRegroupOpeningTimeout ClusSvcRegroupPruningTimeout ClusSvcRegroupStageTimeout "
         "ClusSvcRegroupTickInMilliseconds", _NOTHING,

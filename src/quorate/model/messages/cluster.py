@@ -202,7 +202,7 @@ PROBLEMS: Final[Messages] = {
         "the keys that all nodes share are being replaced: step {step} of 3 ({place})",
         cause="An administrator requested new keys, or a node was evicted. The groups continue to run while the "
         "keys are replaced.",
-        remedy="wait; if the step does not end, see the log of the service on the named node",
+        remedy="wait; if the step does not end, see the log of the daemon on the named node",
     ),
     "level_would_rise": Message(
         "the functional level would rise from {level} to {target}; nodes of release {level} could not take part",

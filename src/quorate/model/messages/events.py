@@ -152,7 +152,7 @@ EVENTS: Final[Messages] = {
     "node_resumed": Message("{name!n} takes groups again", cause="Somebody ended the pause or drain of the node."),
     "node_stopping": Message(
         "{name!n} is stopping",
-        cause="Somebody requested that the service of the node ends. First, all groups leave the node.",
+        cause="Somebody requested that the daemon of the node stops. First, all groups leave the node.",
     ),
     "node_suspended": Message(
         "{name!n} has no lease, and has suspended {frozen}",
@@ -172,7 +172,7 @@ EVENTS: Final[Messages] = {
     "reconnected": Message(
         "earlier events may be missing. Read the present state of the cluster",
         cause="The client has just begun to watch, or it was disconnected for so long that this node has deleted older "
-        "events. Or another node answers now, or the service of the node restarted.",
+        "events. Or another node answers now, or the daemon of the node restarted.",
     ),
     "resource_changed": Message(
         "resource {name} was changed: {fields:PROPERTIES}",

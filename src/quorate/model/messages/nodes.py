@@ -305,9 +305,9 @@ PROBLEMS: Final[Messages] = {
         remedy="delete files that you do not need on {node!n}, or enlarge the disk. To check: df {option} {folder}",
     ),
     "tasks_failed": Message(
-        "background work of the service on {node!n} has failed within the last ten minutes: {tasks}",
+        "background work of the daemon on {node!n} has failed within the last ten minutes: {tasks}",
         cause="This is a fault of Quorate. The work starts again by itself. Groups still run and fail over.",
-        remedy="run `quorate support-bundle`, and report the fault. The service's log on {node!n} has the details",
+        remedy="run `quorate support-bundle`, and report the fault. The daemon's log on {node!n} has the details",
     ),
     "store_disk_slow": Message(
         "the disk of {node!n} is slow: the cluster database needs {ms} ms for a write",

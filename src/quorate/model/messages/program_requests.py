@@ -56,7 +56,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "locks_too_many": Message(
         "a resource can have at most {most} locks",
-        cause="The cluster service keeps all locks in memory.",
+        cause="The daemon keeps all locks in memory.",
         remedy="release locks that are not needed any more",
     ),
     "node_attribute_of_primary": Message(
@@ -100,8 +100,8 @@ PROBLEMS: Final[Messages] = {
         remedy="store large data in a file, and let a checkpoint take it to the next node",
     ),
     "program_service_silent": Message(
-        "the cluster service of this node does not answer",
-        cause="The service is stopped, is restarting for a long time, or cannot reach the cluster database.",
+        "the daemon of this node does not answer",
+        cause="The daemon is stopped, is restarting for a long time, or cannot reach the cluster database.",
         remedy="repeat the request later; the program can continue its work meanwhile",
     ),
 }

@@ -275,7 +275,7 @@ REASONS: Final[Messages] = {
     ),
     "node_stopping": Message(
         "{node} is stopping",
-        cause="All groups leave the node before its service ends.",
+        cause="All groups leave the node before its daemon stops.",
     ),
     "failed_longest_ago": Message(
         "the group has failed on every possible node, and on {node} the longest time ago",
@@ -607,7 +607,7 @@ PROOFS: Final[Messages] = {
     ),
     "ended": Message(
         "its sentinel confirmed that all its resources ended",
-        cause="The service failed or had to leave the cluster, and the sentinel of the node was still running.",
+        cause="The daemon failed or had to leave the cluster, and the sentinel of the node was still running.",
     ),
     "evicted": Message("it was evicted", cause="The cluster has removed the node for good."),
     "fenced": Message("it was fenced", cause="A fence device reported that the node is off."),

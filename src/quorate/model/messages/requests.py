@@ -31,7 +31,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "too_many_values": Message(
         "the body of the request has more than {most} values",
-        cause="The number is limited, so that no request can keep the service busy.",
+        cause="The number is limited, so that no request can keep the daemon busy.",
         remedy="send several requests, or put the changes into a file for `quorate apply`",
     ),
     "worker_limit": Message(
@@ -60,7 +60,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "body_too_large": Message(
         "the body of the request is larger than {most} bytes",
-        cause="The size limit protects the memory of the service. Each route of the API has its own limit.",
+        cause="The size limit protects the memory of the daemon. Each route of the API has its own limit.",
         remedy="send less data in one request",
         status=413,
     ),
@@ -105,7 +105,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "endpoint_form": Message(
         "{endpoint} is not a valid endpoint",
-        cause="The client connects only with HTTPS, or through the socket of the service on this machine.",
+        cause="The client connects only with HTTPS, or through the socket of the daemon on this machine.",
         remedy="write the endpoint like https://ADDRESS:7400 or unix:/run/quorate/service.sock",
     ),
     "field_ill_typed": Message(
@@ -180,8 +180,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "internal_fault": Message(
         "an internal error occurred on this node; it is not known if anything was changed",
-        cause="This is a fault in Quorate. The log of the service on this node shows where it occurred.",
-        remedy="check if the change was made before you try again, and report the error with the log of the service",
+        cause="This is a fault in Quorate. The log of the daemon on this node shows where it occurred.",
+        remedy="check if the change was made before you try again, and report the error with the log of the daemon",
     ),
     "join_answer_lost": Message(
         "{host} received the request, but its answer was lost",
@@ -210,13 +210,13 @@ PROBLEMS: Final[Messages] = {
         remedy="open the overview",
     ),
     "service_silent": Message(
-        "the service of this node does not answer: {problem}",
-        cause="The console asks the service of its node for everything. The service is starting, or it has stopped.",
+        "the daemon of this node does not answer: {problem}",
+        cause="The console gets everything from the daemon of its node. The daemon is starting, or it has stopped.",
         remedy="try again in a few seconds, or open the console of another node",
     ),
     "no_cluster_here": Message(
-        "no service runs on this machine ({socket} is missing), and no profile is saved",
-        cause="A command uses the service of this machine, or a saved profile with the address of a cluster.",
+        "no daemon runs on this machine ({socket} is missing), and no profile is saved",
+        cause="A command uses the daemon of this machine, or a saved profile with the address of a cluster.",
         remedy="run the command as root on a node, make this machine a node (quorate cluster create, or quorate node "
         "join), or give the address of a node: --endpoint https://ADDRESS:7400",
     ),
@@ -242,11 +242,11 @@ PROBLEMS: Final[Messages] = {
         remedy="check on these nodes that they run (quorate node state), and that no firewall blocks the port",
     ),
     "service_not_answering": Message(
-        "the service of this node does not answer ({problem}); the other nodes may still work",
-        cause="The node is stopped, or its service has ended or hangs. Other nodes accept a command from this machine "
+        "the daemon of this node does not answer ({problem}); the other nodes may still work",
+        cause="The node is stopped, or its daemon has exited or hangs. Other nodes accept a command from this machine "
         "only with a saved profile and --endpoint. Nothing was changed.",
         remedy="run the command on another node. To see if this node runs: quorate node state. To start it: systemctl "
-        "start quorate. If it runs, it restarts its service by itself; its log says why: journalctl -u quorate",
+        "start quorate. If it runs, it restarts its daemon by itself; its log says why: journalctl -u quorate",
     ),
     "server_key_unknown": Message(
         "{endpoint} answers, but the saved profile does not know the key of this machine",
@@ -377,14 +377,14 @@ PROBLEMS: Final[Messages] = {
     ),
     "text_too_long": Message(
         "the answer is too long to be sent as text",
-        cause="The service refuses to write very long answers as text. Meanwhile it could not do the work that keeps "
+        cause="The daemon refuses to write very long answers as text. Meanwhile it could not do the work that keeps "
         "the node in the cluster.",
         remedy="ask for JSON (Accept: application/json), or use the quorate command",
         status=406,
     ),
     "text_width": Message(
         "{width} is not the width of a terminal",
-        cause="The width is the number of columns for which the service makes text.",
+        cause="The width is the number of columns for which the daemon formats text.",
         remedy="use a number from 1 to {most}, or omit the width",
         status=406,
     ),

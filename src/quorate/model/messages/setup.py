@@ -153,8 +153,8 @@ PROBLEMS: Final[Messages] = {
         remedy="choose one of these subnets: {known}",
     ),
     "node_runs": Message(
-        "the cluster service of this machine is running",
-        cause="The command changes files that the running service uses.",
+        "the daemon of this machine is running",
+        cause="The command changes files that the running daemon uses.",
         remedy="stop the node first: quorate node stop NAME, or systemctl stop quorate",
     ),
     "not_a_node": Message(

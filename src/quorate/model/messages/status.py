@@ -351,7 +351,7 @@ PROBLEMS: Final[Messages] = {
         "systemctl reboot",
     ),
     "node_daemon_stalled": Message(
-        "the service process of {node!n} does not work, so the states of its groups may be outdated",
+        "the daemon of {node!n} does not work, so the states of its groups may be outdated",
         cause="The node keeps its lease, and its resources keep running. But a resource that fails there is neither "
         "reported nor restarted.",
         remedy="see /var/log/quorate/service.log there, or reboot {node!n}: systemctl reboot",

@@ -163,7 +163,7 @@ def read(path: Path, key: bytes) -> HandOver:
 def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
     order = channel.decode(raw["order"].encode())
     if not isinstance(order, Order):
-        raise BadHandOver("the order of the service is missing")
+        raise BadHandOver("the order of the daemon is missing")
     return LoopState(
         lease=LeaseState(
             order=order,

@@ -37,7 +37,7 @@ SERVICE_PROGRAM: Final = python_module("quorate.node.service.service")
 FORMER_SERVICE: Final = "former-service"
 """The service of the former release, which works until the service of this release has started."""
 CONSOLE: Final = "console"
-SERVICE_HANGS: Final = "the service has not responded"
+SERVICE_HANGS: Final = "the daemon has not responded"
 """The first words of the log line about this stop. The lab counts the lines with these words."""
 
 
@@ -84,10 +84,10 @@ class NodeProcesses:
             groups = self.children.groups = divide_group()
         except NotDivided as why:
             self.cannot_suspend = str(why)
-            log(f"no group can be suspended, and service and database have no processor weight: {why}")
+            log(f"no group can be suspended, and the daemon and etcd have no processor weight: {why}")
             return None
         if not groups.has_weights:
-            log(f"service and database have no processor weight: {groups.top} does not have the controller for it")
+            log(f"the daemon and etcd have no processor weight: {groups.top} does not have the controller for it")
         if not (groups.resources / "cgroup.kill").exists():
             self.cannot_suspend = "the kernel is older than Linux 5.14"
         return None if self.cannot_suspend else groups.resources

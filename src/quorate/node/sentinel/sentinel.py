@@ -313,7 +313,7 @@ class Sentinel:
         if due_report is not None:
             self._service_connection.send(due_report)
         if self._stop_limit_at and now >= self._stop_limit_at:
-            log("the service did not stop in time; the sentinel ends all programs and addresses of this node")
+            log("the daemon did not stop in time; the sentinel ends all programs and addresses of this node")
             self._end_node()
         if self._kill_at and now >= self._kill_at:
             self._kill_at = 0.0
@@ -444,7 +444,7 @@ class Sentinel:
                 else:
                     self.loop.stopping(now)
             case _:
-                log(f"the service sent {type(message).__name__}, which only the sentinel may send")
+                log(f"the daemon sent {type(message).__name__}, which only the sentinel may send")
 
     # ---------------------------------------------------------------- endings
 

@@ -108,7 +108,7 @@ class ServiceConnection:
         try:
             messages = self._lines.feed(data)
         except channel.BadLine as problem:
-            log(f"the connection to the service failed: {problem}")
+            log(f"the connection to the daemon failed: {problem}")
             data, messages = b"", []
         if not data:
             self._drop()

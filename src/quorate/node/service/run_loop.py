@@ -65,7 +65,7 @@ class RunLoop:
     @property
     def tasks(self) -> asyncio.TaskGroup:
         """The group to which all asyncio tasks of this service belong."""
-        assert self._tasks is not None, "the service has not started"
+        assert self._tasks is not None, "the daemon has not started"
         return self._tasks
 
     def spawn(self, work: Coroutine[object, object, None], name: str = "") -> None:
@@ -146,7 +146,7 @@ class RunLoop:
         context = self._context
         is_replaced = abandon_replaced_database(context) or is_abandoned(context.view.authority.epoch, context.heard())
         if is_replaced and not self._restarts:
-            log.retry("replication", detail="quorum was forced on another node; a new service reads its database")
+            log.retry("replication", detail="quorum was forced on another node; a new daemon reads its data")
             self._restarts = True
             self.spawn(self._end_when_saved())
         self._stepping, self._stepped_at = True, boot_time_s()

@@ -53,7 +53,7 @@ class SentinelConnection:
                         yield message, message is arrived[-1]
                     case _:
                         raise channel.BadLine(
-                            f"the sentinel sent {type(message).__name__}, which only the service may send"
+                            f"the sentinel sent {type(message).__name__}, which only the daemon may send"
                         )
 
     async def close(self) -> None:
@@ -105,7 +105,7 @@ class SentinelMessages(LocalValue):
                         self.hosts.announce_addresses()
                     self.decisions.paths_measured(paths, duplicate_nodes)
             self.run_loop.step()
-        log.warning("sentinel connection", detail="the connection to the sentinel was lost, so the service ends")
+        log.warning("sentinel connection", detail="the connection to the sentinel was lost, so the daemon exits")
         self.run_loop.ended.set()
 
     def _reported(self, report: Report) -> None:

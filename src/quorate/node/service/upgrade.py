@@ -157,7 +157,7 @@ class UpgradeTask:
             async with asyncio.timeout(limit_s):
                 return await self._answer
         except TimeoutError:
-            raise Refusal(f"nothing took over from this service within {limit_s:.0f} s") from None
+            raise Refusal(f"nothing took over from this daemon within {limit_s:.0f} s") from None
 
 
 def _trial() -> tuple[str, str]:

@@ -32,8 +32,8 @@ class MachineState(enum.IntEnum):
 DESCRIPTIONS: Final = {
     MachineState.NOT_INSTALLED: "not installed: parts of the software are missing",
     MachineState.NOT_CONFIGURED: "not configured: this machine does not belong to a cluster",
-    MachineState.NOT_RUNNING: "not running: this machine is a node, but its cluster service is stopped",
-    MachineState.RUNNING: "running: this machine is a node, and its cluster service runs",
+    MachineState.NOT_RUNNING: "not running: this machine is a node, but its daemon is stopped",
+    MachineState.RUNNING: "running: this machine is a node, and its daemon runs",
 }
 
 
