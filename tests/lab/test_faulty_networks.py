@@ -158,14 +158,15 @@ def test_groups_of_a_lost_node_start_elsewhere_although_no_heartbeat_arrives(clu
         with dropping(cluster, (PREFERRED_NODE,), "udp dport 7401", "udp dport 9"):  # its own heartbeats still leave
             one, other = cluster.others(PREFERRED_NODE)
             others = f"{one}, {other}"
-            named = f"{PREFERRED_NODE} reaches the database, but does not receive the heartbeats of {others}"
+            named = f"{PREFERRED_NODE} reaches the cluster database, but does not receive the heartbeats of {others}"
             named += f". The heartbeats of {PREFERRED_NODE} reach {others}"
             until_named(cluster, "heartbeats_blocked_one_way", named)
             cluster.until_cluster_had_its_chance(*NODES)
         with dropping(cluster, NODES, "udp dport 7401", "udp dport 7401"):
             # The nodes miss each other one after the other: the status names single paths before it names them all.
             all_blocked = (
-                "all nodes reach the database, but no node receives heartbeats of another node: they are blocked"
+                "all nodes reach the cluster database, but no node receives heartbeats of another node: they are "
+                "blocked"
             )
             until_named(cluster, "heartbeats_blocked_everywhere", all_blocked)
             cluster.until_cluster_had_its_chance(*NODES)
@@ -266,7 +267,7 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
         cluster.lab.power_on("node2", PROGRAM)
         told = until_told(cluster, "store_member_ahead")
-        assert "its disk has changes that the database does not have" in told
+        assert "its disk has changes that the cluster database does not have" in told
         cluster.scenario.cli("node1", "group", "set", GROUP, "description=after")  # the database accepts changes
         until_told(cluster, "database_went_back", "node1")  # every node knows it, so it becomes an alert
         (kept,) = state(cluster, "node2").glob("copy-r*.tar")
@@ -305,7 +306,9 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
             cluster.lab.power_on(node, PROGRAM)
         until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
         cluster.lab.power_on("node3", PROGRAM)
-        assert "its disk has changes that the database does not have" in until_told(cluster, "store_member_ahead")
+        assert "its disk has changes that the cluster database does not have" in until_told(
+            cluster, "store_member_ahead"
+        )
         cluster.scenario.cli("node1", "group", "start", GROUP, "--wait")
         cluster.scenario.cli("node1", "node", "rebuild-member", "node3", "--wait")
         for node in NODES:

@@ -94,7 +94,7 @@ QUERY_PARAMETERS: Final = {
     ),
     "idle_s": QueryParameter("End the answer if no event has come for this many seconds.", _SECONDS),
     "changes": QueryParameter(
-        "Send only an event `changed` after each change of the database. It names the groups that have changed.", _FLAG
+        "Send only an event `changed` after each change of the cluster database. It names the changed groups.", _FLAG
     ),
 }
 """All query parameters, by name."""

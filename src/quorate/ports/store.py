@@ -49,7 +49,7 @@ class StoreAlarm(StoreError):
     """Raised if the database reports an alarm. `name` is NOSPACE (no space left) or CORRUPT (damaged data)."""
 
     def __init__(self, name: str) -> None:
-        super().__init__(f"the database reports the alarm {name}")
+        super().__init__(f"the cluster database reports the alarm {name}")
         self.name = name
 
 

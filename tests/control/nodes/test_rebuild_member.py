@@ -64,7 +64,7 @@ async def test_status_names_the_program_that_uses_the_port_of_a_database_member(
     assert "another program uses TCP port 7402: etcd (process 12)" in fails.what
     assert fails.remedy.startswith("stop the program that uses port 7402")
     assert "etcd.log" in fails.remedy
-    assert reported["store_no_further_loss"].remedy == "solve the reported database problem of node3"
+    assert reported["store_no_further_loss"].remedy == "solve the reported etcd problem of node3"
     await report_member(world, 3)
     reported = {problem.code: problem for problem in cluster_status(world).problems}
     assert "store_port_taken" not in reported

@@ -75,28 +75,30 @@ def test_lost_node_of_a_large_cluster_does_not_count_as_running_while_the_report
 def test_direction_that_was_reported_as_silent_a_moment_ago_is_not_called_working() -> None:
     made = cluster("2 13 2")
     made.view.blocked_pairs = frozenset({(1, 3)})
-    assert problem_texts(made) == ["node n1 reaches the database, but does not receive the heartbeats of node n3"]
+    assert problem_texts(made) == [
+        "node n1 reaches the cluster database, but does not receive the heartbeats of node n3"
+    ]
 
 
 def test_status_names_the_direction_and_the_port_of_blocked_heartbeats() -> None:
     """The firewall of node 1 drops heartbeats of node 3. Those of node 1 reach node 3."""
     made = cluster("2 13 2", blocked="- - 1")
     (problem,) = path_problems(made.view)
-    blocked_pairs = "node n1 reaches the database, but does not receive the heartbeats of node n3"
+    blocked_pairs = "node n1 reaches the cluster database, but does not receive the heartbeats of node n3"
     assert problem.what == f"{blocked_pairs}. The heartbeats of node n1 reach node n3"
     assert problem.remedy == "open UDP port 7401 on node n1, and in every firewall on the way to it"
 
 
 def test_status_reports_each_direction_if_two_nodes_do_not_hear_each_other() -> None:
     assert problem_texts(cluster("2 13 2")) == [
-        "node n1 reaches the database, but does not receive the heartbeats of node n3",
-        "node n3 reaches the database, but does not receive the heartbeats of node n1",
+        "node n1 reaches the cluster database, but does not receive the heartbeats of node n3",
+        "node n3 reaches the cluster database, but does not receive the heartbeats of node n1",
     ]
 
 
 def test_status_reports_a_single_problem_if_no_node_hears_another() -> None:
     assert problem_texts(cluster("- - -")) == [
-        "all nodes reach the database, but no node receives heartbeats of another node: they are blocked"
+        "all nodes reach the cluster database, but no node receives heartbeats of another node: they are blocked"
     ]
 
 
@@ -149,7 +151,7 @@ def test_status_explains_why_a_node_that_is_not_heard_cannot_be_admitted() -> No
     assert alive.remedy.startswith("open UDP port 7401 on node n3 and node n1"), "its member answers, so it runs"
     blocked_node = joining_problem(cluster("2 1 -", blocked="3 - -", joins=3).view, 3)
     assert blocked_node is not None
-    blocked_pairs = "it reaches the database, but does not receive the heartbeats of node n1"
+    blocked_pairs = "it reaches the cluster database, but does not receive the heartbeats of node n1"
     assert blocked_node.what == f"node n3 cannot be admitted: {blocked_pairs}"
     assert blocked_node.remedy.startswith("open UDP port 7401 on node n3")
     assert joining_problem(cluster("23 1 -", joins=3).view, 3) is None, "it is admitted in a moment"
@@ -172,4 +174,6 @@ def test_status_names_rp_filter_if_a_node_has_several_cluster_networks() -> None
     assert problem_texts(made) == []
     made.put(keys.SPEC_NETWORK + "second", NetworkSpec(id="second", name="b", prefixes=("10.77.2.0/24",)))
     made.put(f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="n2", addresses={"a": "10.77.1.2", "b": "10.77.2.2"}))
-    assert problem_texts(made) == ["rp_filter is 1 on node n2, so a change of the network can stall the database"]
+    assert problem_texts(made) == [
+        "rp_filter is 1 on node n2, so a change of the network can stall the cluster database"
+    ]

@@ -260,10 +260,10 @@ def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:
     assert remedy(2).startswith("open TCP ports 7402 and 7403 between the nodes: heartbeats arrive from a majority")
     stopped = remedy_for_silence(report(2, idle=2), nodes, nodes[0])
     assert stopped == (
-        "this node waits for n3, because the database of n2 does not run, or has no majority. "
+        "this node waits for n3, because the etcd member of n2 does not run, or has no majority. "
         "Start it, or repair the network to it"
     )
-    assert "the database of n1 does not run" in remedy_for_silence(report(2), nodes, nodes[0], runs=False)
+    assert "the etcd member of n1 does not run" in remedy_for_silence(report(2), nodes, nodes[0], runs=False)
     assert "open TCP" in remedy_for_silence(report(2, 3), nodes, nodes[0], runs=False)
     unreachable = remedy_for_silence(None, nodes, nodes[0], lost=("10.0.0.1",))
     assert unreachable.startswith("the other nodes know this machine by 10.0.0.1, but no active interface has")
@@ -279,7 +279,7 @@ def test_node_that_has_never_reached_the_database_reports_this_from_its_start() 
     assert (runs.code, alone.code) == ("database_unread", "database_unread_and_no_lease")
     assert "has not answered this node since its start 1 s ago" in runs.what
     assert "lease" not in runs.what
-    assert alone.what.endswith("The node has no lease: it runs no resources until the database answers")
+    assert alone.what.endswith("The node has no lease: it runs no resources until the cluster database answers")
 
 
 async def test_node_stop_warns_of_a_lost_majority_if_the_quorum_resource_does_not_run(two: NodeInMemory) -> None:

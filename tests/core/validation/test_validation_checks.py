@@ -219,7 +219,7 @@ def test_report_names_the_node_whose_database_member_gives_no_speed() -> None:
     nodes: dict[str, dict[str, object]] = {name: {"cluster": "alpha"} for name in ("n1", "n2", "n3")}
     nodes["n2"]["sync_ms"] = -1.0
     (storage,) = (one for one in report(nodes, cluster="alpha", votes=3).checks if one.area == "storage")
-    assert storage.found.endswith("2.0 ms on n3; no member of the database reports about its disk on n2")
+    assert storage.found.endswith("2.0 ms on n3; no etcd member reports about its disk on n2")
 
 
 def test_new_machine_is_judged_together_with_the_nodes_of_the_cluster_that_it_wants_to_join() -> None:

@@ -165,7 +165,7 @@ def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Sce
         return {entry.machine for entry in entries if "--prevent-quorum" in str(entry.fields.get("detail"))}
 
     def hear(nodes: str) -> bool:
-        text = f"the database of {nodes} does not run, or has no majority"
+        text = f"the etcd member of {nodes} does not run, or has no majority"
         return all(text in quorate(lab, node, "status", "--json").stdout for node in (2, 3))
 
     three.until("both have decided to wait", lambda: waiting() == {"node2", "node3"})

@@ -64,7 +64,7 @@ def test_two_of_three_go_on_with_the_newest_data_and_the_last_voter_rejoins() ->
         start(lab, 3)
         until_voting(lab, 1, 2, 3)
         assert cluster.owners_since(began_s) == []
-        until_status_says(lab, 1, "the database lacks changes that node3 had read")
+        until_status_says(lab, 1, "the cluster database lacks changes that node3 had read")
         lab.power_off(2)  # the new members must have all data themselves
         cluster.until_state("node2", "down", "node1")
         until_served(cluster, "node1", "node3")

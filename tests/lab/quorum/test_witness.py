@@ -179,8 +179,8 @@ def test_witness_with_an_older_disk_does_not_vote_and_gets_a_new_member(lab: Lab
     until("it has a new member", lambda: not (witness.folder / "members" / older).exists(), LIMIT_S)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
     log = (lab.folder / "witness.log").read_text()
-    assert f"database member {older} does not run: its disk is older" in log
-    assert f"database member {older} is running" not in log.rpartition("the witness host is running")[2]
+    assert f"etcd member {older} does not run: its disk is older" in log
+    assert f"etcd member {older} is running" not in log.rpartition("the witness host is running")[2]
 
 
 def test_witness_can_leave_when_the_cluster_no_longer_counts_its_vote(lab: Lab, witness: Witness) -> None:

@@ -64,7 +64,7 @@ async def test_member_is_compared_until_the_database_answers_and_stopped_if_ahea
         await age.check()
     assert not answers, "after an answer nobody asks again"
     assert is_stopped(age) == ahead
-    assert ("changes that the database does not have" in age.problem()) == ahead
+    assert ("changes that the cluster database does not have" in age.problem()) == ahead
 
 
 async def test_stopped_member_stays_stopped_after_a_restart_until_it_is_rebuilt(tmp_path: Path) -> None:
@@ -72,7 +72,7 @@ async def test_stopped_member_stays_stopped_after_a_restart_until_it_is_rebuilt(
     await member_age(tmp_path, [True]).check()
     restarted = member_age(tmp_path, [])
     assert not await restarted.may_start()
-    assert "changes that the database does not have" in restarted.problem()
+    assert "changes that the cluster database does not have" in restarted.problem()
     restarted.member_removed()
     await restarted.check()
     assert not is_stopped(restarted), "the new member is not compared with what the former one had"
@@ -89,7 +89,7 @@ async def test_member_is_stopped_if_the_database_no_longer_lists_its_id(
         age.looked(member, 7, led=False)
     await age.check()
     assert is_stopped(age) != runs
-    assert ("a removed database member" in age.problem()) != runs
+    assert ("a removed etcd member" in age.problem()) != runs
 
 
 @pytest.mark.parametrize("last_entry", [7, 6])

@@ -32,7 +32,7 @@ async def test_only_a_temporary_member_that_was_started_is_logged_as_started(
     for _ in range(2):
         await keeper.start_temporary_member(OTHER)
     (line,) = capsys.readouterr().err.splitlines()
-    assert "n2 cannot be started: this node's database member does not list both voters" in line
+    assert "n2 cannot be started: this node's etcd member does not list both voters" in line
     assert "going on alone" not in line
 
 

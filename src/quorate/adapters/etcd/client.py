@@ -272,7 +272,7 @@ class EtcdClient:
         members does not change.
         """
         deadline = asyncio.get_running_loop().time() + timeout_s
-        last: EtcdError = NotSent("no database member is known")
+        last: EtcdError = NotSent("no etcd member is known")
         for endpoint in self.endpoints_by_preference():
             left_s = deadline - asyncio.get_running_loop().time()
             if left_s <= 0:
@@ -349,7 +349,7 @@ class EtcdClient:
     ) -> AnyMessage:
         now = asyncio.get_running_loop().time
         deadline = now() + timeout_s
-        last: EtcdError = NotSent("no database member is known")
+        last: EtcdError = NotSent("no etcd member is known")
         while True:
             order = self.endpoints_by_preference()
             for endpoint in order:

@@ -138,7 +138,7 @@ class EtcdStore:
         while True:
             endpoint = next(iter(self._etcd_client.endpoints_by_preference()), "")
             if not endpoint:
-                raise StoreUnavailable("no database member is known")
+                raise StoreUnavailable("no etcd member is known")
             try:
                 async with aclosing(self._read_stream(endpoint, watch_state)) as batches:
                     async for batch in batches:

@@ -214,7 +214,7 @@ def _fences(
 def _read(wanted: BackupContents, entry: BackupEntry) -> None:
     key, value = entry.key, entry.value
     if len(value) > CHUNK_BYTES:
-        raise Damaged(key, f"it has {len(value)} bytes, more than the database accepts")
+        raise Damaged(key, f"it has {len(value)} bytes, more than the cluster database accepts")
     if key.startswith(keys.SPEC):
         _read_specification(wanted, key, value)
     elif key.startswith(keys.INTENT_GROUP):

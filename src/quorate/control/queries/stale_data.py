@@ -61,14 +61,15 @@ def remedy_for_silence(
         return UNKNOWN
     heard = {own.node, *(one.peer.node for one in report.heard if not one.silent)}
     if voters == {own.node}:
-        return "this node has the only vote. See why its database does not run: /var/log/quorate/etcd.log"
+        return "this node has the only vote. See why its etcd member does not run: /var/log/quorate/etcd.log"
     ports = f"{own.client_port} and {own.peer_port}"
     idle = {one.peer.node for one in report.heard if not one.silent and not one.log_in_use}
     idle = (idle if runs else idle | {own.node}) & voters
     if has_majority(voters, heard - idle):
         return (
             f"open TCP ports {ports} between the nodes: heartbeats arrive from a majority of the voters, but the "
-            "database does not answer. See also the log of this node. A database that hangs is restarted within 15 s"
+            "cluster database does not answer. See also the log of this node. An etcd member that hangs is restarted "
+            "within 15 s"
         )
     named[QUORUM_VOTER] = QUORUM_RESOURCE
 
@@ -83,7 +84,7 @@ def remedy_for_silence(
         return f"{waits}, which had the only vote and has the newest data. {start}"
     if not has_majority(voters, heard):
         return f"no heartbeats arrive from {names(absent)}. {start}"
-    why = f"the database of {names(idle)} does not run, or has no majority"
+    why = f"the etcd member of {names(idle)} does not run, or has no majority"
     if absent:
         return f"{waits}, because {why}. {start}"
     return f"{why}. See the cause there: quorate status. If it shows no cause, open TCP ports {ports} between the nodes"

@@ -223,7 +223,7 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
     able = [n for n in able if n != spec.lower_priority_node and view.node_intent(n).eviction is None]
     if able and len(voters) < most:
         if failing := [n for n in able if _member_cannot_run(view, n)]:
-            return f"solve the reported database problem of {_names(view, failing)}"
+            return f"solve the reported etcd problem of {_names(view, failing)}"
         if coming := [n for n in able if n in view.authority.up()]:
             return _wait_for_vote(_names(view, coming))
         if off := _nodes_to_start(view, able, wall_s):

@@ -143,9 +143,7 @@ def _without_store(now: WitnessInputs, waiting_times: WaitingTimes, won: LightRe
     record = now.record
     if now.voters != "both":
         return (
-            None
-            if now.voters == "alone"
-            else Blocked("this node's database member has no vote, so changes may be missing")
+            None if now.voters == "alone" else Blocked("this node's etcd member has no vote, so changes may be missing")
         )
     if record is None:
         return Blocked("the light witness has no record of this cluster")

@@ -74,7 +74,7 @@ def storage_problem(view: ClusterView) -> str:
         return objection
     quorum_report = view.quorum_member_report()
     if quorum_report is not None and not quorum_report.runs:
-        return f"the witness host answers, but its database member does not run: {quorum_report.problem}"
+        return f"the witness host answers, but its etcd member does not run: {quorum_report.problem}"
     for node in sorted(view.authority.up()):
         fact = view.quorum_fact(node)
         if fact is not None and not fact.reached:

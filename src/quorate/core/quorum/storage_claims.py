@@ -208,7 +208,7 @@ class StorageControl:
         if lease_until > now:
             self._lease_seen, self._lease_at = True, now
         if self._failed_starts >= FAILED_STARTS:
-            return f"the database member on the quorum storage failed {self._failed_starts} times in a row"
+            return f"the etcd member on the quorum storage failed {self._failed_starts} times in a row"
         if self._lease_seen and now >= self._lease_at + keep_control_s(self.timings):
             return "the lease of this node has expired"
         if not self._lease_seen and now >= self._claimed_at + ARBITRATION_LIMIT_S:

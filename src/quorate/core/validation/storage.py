@@ -95,5 +95,5 @@ def check_storage(measured: Measurements) -> ValidationCheck:
     words = ", ".join(f"{sync_ms:.1f} ms on {machine}" for machine, sync_ms in times.items())
     parts = [f"mean time until a write is durable: {words}"] if times else []
     if unknown and measured.has_only_nodes:
-        parts.append(f"no member of the database reports about its disk on {names_in_words(unknown)}")
+        parts.append(f"no etcd member reports about its disk on {names_in_words(unknown)}")
     return checked("storage", "; ".join(parts), problems)

@@ -17,7 +17,7 @@ settable: Final = partial(property_of, ClusterSpec)
 # fmt: off
 CLUSTER_PROPERTIES: Final = (
     DESCRIPTION,
-    settable("profile", "", "set of timings for heartbeats, leases and the database"),
+    settable("profile", "", "set of timings for heartbeats, leases and the cluster database"),
     settable("lease_ms", "", "how long a node may run resources without news from the others; 0: value of the profile",
         0, 120_000, "ms"),
     settable("add_evict_delay_s", "AddEvictDelay", "time after an eviction in which no machine can join", 0, 600, "s"),

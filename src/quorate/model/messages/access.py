@@ -51,7 +51,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "revocation_unfinished": Message(
         "the access of {user} was revoked, but the person may have got a new certificate at the same moment",
-        cause="The database stopped answering before this was checked, or new certificates came again and again.",
+        cause="The cluster database stopped answering before this was checked, or new certificates came again and "
+        "again.",
         remedy="run the command again, until it succeeds or does not know the name: quorate user revoke {user!q}",
     ),
     "certificate_has_higher_role": Message(
@@ -98,14 +99,14 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_too_large": Message(
         "the cluster database refuses the change: {why}",
-        cause="A command makes all its changes in one transaction of the database, and the size of a "
+        cause="A command makes all its changes in one transaction of the cluster database, and the size of a "
         "transaction is limited.",
         remedy="change fewer objects with one command",
     ),
     "cluster_not_formed": Message(
         "this node has not read the cluster database yet",
-        cause="The node has just started, or the database has no majority. Until the node has read the database, it "
-        "knows neither the objects of the cluster nor the other nodes.",
+        cause="The node has just started, or the cluster database has no majority. Until the node has read the cluster "
+        "database, it knows neither the objects of the cluster nor the other nodes.",
         remedy="start the other nodes, because a majority of the voters must be up; then wait until "
         "`quorate status` answers",
         status=503,
@@ -154,12 +155,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "outcome_unknown": Message(
         "the cluster database did not answer: the change may have been made, or may still be made",
-        cause="The connection to the database broke while the change was being written. The change is never "
+        cause="The connection to the cluster database broke while the change was being written. The change is never "
         "made twice.",
         remedy="look if the change was made; if not, run the command again",
     ),
     "replica_behind": Message(
-        "the replica of the cluster database on this node is not up to date",
+        "this node's cache of the cluster database is not up to date",
         cause="The node could not receive the newest changes. A decision based on old data could be wrong, so nothing "
         "was changed.",
         remedy="send the request to another node, or see `quorate status` on this node",
@@ -183,23 +184,23 @@ PROBLEMS: Final[Messages] = {
     ),
     "store_alarm": Message(
         "the cluster database has the alarm {alarm}, so changes are not possible",
-        cause="etcd, the database of the cluster, refuses all writes until the alarm is over.",
+        cause="etcd, the cluster database, refuses all writes until the alarm is over.",
         remedy="see `quorate status` for the cause of the alarm; running groups are not affected",
     ),
     "store_full": Message(
         "the cluster database is full, so changes are not possible",
-        cause="The history of many or large changes has filled the database.",
+        cause="The history of many or large changes has filled the cluster database.",
         remedy="wait up to 15 minutes until old history is deleted automatically; running groups are not affected",
     ),
     "store_unavailable": Message(
         "the cluster database cannot be reached, so nothing was changed",
-        cause="Without a majority of the voters, the database accepts no changes.",
+        cause="Without a majority of the voters, the cluster database accepts no changes.",
         remedy="repair the network, or start more nodes; `quorate status` says what is missing. Only if too "
         "many nodes are lost for good, go on without them: quorate cluster start --force-quorum --without NODE",
     ),
     "store_with_damaged_member": Message(
-        "a member of the cluster database is damaged, so changes are not possible",
-        cause="The database compares the data of its members, and refuses all writes if these data differ.",
+        "an etcd member is damaged, so changes are not possible",
+        cause="The cluster database compares the data of its members, and refuses all writes if these data differ.",
         remedy="run `quorate status`, which names the damaged member and the next step; running groups "
         "are not affected",
     ),
@@ -210,7 +211,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "token_damaged": Message(
         "the record of token {token} cannot be read, so no machine can join with it",
-        cause="The record in the database was damaged, or a newer version of Quorate wrote it.",
+        cause="The record in the cluster database was damaged, or a newer version of Quorate wrote it.",
     ),
     "token_older_than_keys": Message(
         "the token is outdated: the shared keys of the nodes were replaced after it was created",

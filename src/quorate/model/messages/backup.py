@@ -20,7 +20,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "backup_folder_missing": Message(
         "{folder} is not a folder (267)",
-        cause="Quorate writes a backup only into a folder that exists, and checks this before it reads the database.",
+        cause="Quorate writes a backup only into a folder that exists, and checks this before it reads the cluster "
+        "database.",
         remedy="create the folder, or give the path of another one",
     ),
     "backup_folder_read_only": Message(
@@ -81,7 +82,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_not_kept": Message(
         "the change of revision {revision} cannot be reverted: it was too large to keep its values",
-        cause="The history keeps the former values of a change only up to a limit, because they fill the database.",
+        cause="The history keeps the former values of a change only up to a limit, because they fill the cluster "
+        "database.",
         remedy="make the opposite change with a command, or restore a backup: quorate cluster restore FILE",
     ),
     "change_unknown": Message(
@@ -101,7 +103,7 @@ PROBLEMS: Final[Messages] = {
         remedy="use another backup",
     ),
     "checkpoint_not_kept": Message(
-        "the files of checkpoint {path} are missing: local copies of the database do not have them",
+        "the files of checkpoint {path} are missing: local copies of the cluster database do not have them",
         cause="The restore uses a local copy, and not a backup.",
         remedy="copy the files yourself to the node where the resource comes online first, or restore a backup",
     ),
@@ -119,7 +121,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "copy_missing": Message(
         "this machine has no local copy of the cluster database: {file} does not exist",
-        cause="A node writes its local copy of the database while it runs in a cluster.",
+        cause="A node writes its local copy of the cluster database while it runs in a cluster.",
         remedy="show another local copy or a backup: quorate cluster show-copy --file FILE",
     ),
     "copy_time_damaged": Message(
@@ -163,7 +165,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "history_forgotten": Message(
         "revision {revision} is too old: its part of the history was deleted",
-        cause="The cluster deletes old history, so that the database does not grow without limit.",
+        cause="The cluster deletes old history, so that the cluster database does not grow without limit.",
         remedy="choose a change after revision {floor}. To keep more history in future, raise the cluster properties "
         "history_keep_days and history_keep_number",
     ),

@@ -178,7 +178,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "groups_restart_with_new_keys": Message(
         "the groups on {node!n} may be interrupted for some seconds, because no other node is up",
-        cause="All nodes get new shared keys. The database member of each node must restart for that. If another node "
+        cause="All nodes get new shared keys. The etcd member of each node must restart for that. If another node "
         "is up, it renews the lease of the node meanwhile. A node that is alone takes a longer lease instead, "
         "but this node has not done so. It may run version 1.0.",
         remedy="if the groups must not be interrupted, first start another node",
@@ -334,7 +334,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "lease_too_short": Message(
         "a lease of {value} ms is too short for profile {profile}",
-        cause="The lease must outlast several elections of the database. Otherwise healthy resources would stop.",
+        cause="The lease must outlast several elections of the cluster database. Otherwise healthy resources would "
+        "stop.",
         remedy="set lease_ms to at least {least_ms}, or to 0 for the lease of the profile",
     ),
     "takeover_changes": Message(

@@ -216,7 +216,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "operation_cannot_be_cancelled": Message(
         "operation {id} of {node!n} cannot be cancelled",
-        cause="The node replaces its member of the cluster database, or continues with the installed version.",
+        cause="The node replaces its etcd member, or continues with the installed version.",
         remedy="wait until the operation has ended: quorate operation list",
         status=409,
     ),

@@ -1,4 +1,4 @@
-"""Messages about nodes: joining the cluster, states, drains, evictions, and members of the database."""
+"""Messages about nodes: joining the cluster, states, drains, evictions, and etcd members."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.model.messages.message import Message, Messages
 PROBLEMS: Final[Messages] = {
     "add_evict_delay": Message(
         "{node!n} was evicted at {at}; the next machine can join in {seconds} s (add_evict_delay_s is {delay} s)",
-        cause="After an eviction, the members of the database and their votes need some time to settle.",
+        cause="After an eviction, the etcd members and their votes need some time to settle.",
         remedy="wait, or try again later; the token stays valid until it expires",
         status=409,
     ),
@@ -136,13 +136,13 @@ PROBLEMS: Final[Messages] = {
         remedy="let another node vote first: quorate node set NODE weight=1",
     ),
     "member_rebuilt": Message(
-        "the database member of {node!n} is being rebuilt",
+        "the etcd member of {node!n} is being rebuilt",
         cause="The member gets a copy of all data from the other members. The old data are kept in a renamed folder.",
         remedy="wait; the member votes again when it has all data",
     ),
     "member_serves": Message(
-        "the database member of {node!n} works, so it is not rebuilt",
-        cause="While a member is rebuilt, the database has one vote less. Therefore only members that do not "
+        "the etcd member of {node!n} works, so it is not rebuilt",
+        cause="While a member is rebuilt, the cluster database has one vote less. Therefore only members that do not "
         "work are rebuilt.",
         remedy="no action is needed; see quorate status",
         status=409,
@@ -300,7 +300,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "disk_nearly_full": Message(
         "the disk of {folder} on {node!n} has used {percent} % of its {what}",
-        cause="The node keeps its database, its keys and its logs there. With a full disk, the node loses its vote, "
+        cause="The node keeps its etcd data, its keys and its logs there. With a full disk, the node loses its vote, "
         "and resources may fail to start.",
         remedy="delete files that you do not need on {node!n}, or enlarge the disk. To check: df {option} {folder}",
     ),
@@ -311,7 +311,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "store_disk_slow": Message(
         "the disk of {node!n} is slow: the cluster database needs {ms} ms for a write",
-        cause="The database confirms a change when a majority has written it to disk.",
+        cause="The cluster database confirms a change when a majority has written it to disk.",
         remedy="check what else uses this disk, because every change of the cluster may have to wait for the disk",
     ),
     "store_loses_majority": Message(
@@ -321,33 +321,33 @@ PROBLEMS: Final[Messages] = {
         remedy="start another voter soon",
     ),
     "store_member_ahead": Message(
-        "the database member of {node!n} does not run: {why}",
+        "the etcd member of {node!n} does not run: {why}",
         cause="The cluster was started without this node, from older data. The newest changes exist only on the "
         "disk of this node.",
         remedy="first run `quorate status` on {node!n}: it names a copy of the data that only this node has; "
         "then rebuild the member (the old folder is kept): quorate node rebuild-member {node!q}",
     ),
     "store_member_fails": Message(
-        "the database member of {node!n} does not work: {why}",
+        "the etcd member of {node!n} does not work: {why}",
         cause="The member ends again and again, or does not answer. The vote of the member counts as lost.",
         remedy="see the cause in /var/log/quorate/etcd.log on {node!n}, and check if its disk is full or slow; "
         "if the data is damaged: quorate node rebuild-member {node!q}",
     ),
     "store_member_older": Message(
-        "the database member of {node!n} does not run: {why}",
+        "the etcd member of {node!n} does not run: {why}",
         cause="A member with old data could confirm changes that the other members never had. So it waits until "
         "a majority of the other members can give it the present data.",
         remedy="start all other voters; the member is then rebuilt automatically; if a voter is lost, run "
         "`quorate node rebuild-member {node!q}`, or see docs/howto/back-up.md",
     ),
     "store_members_disagree": Message(
-        "the database member of {node!n}: {difference}",
-        cause="Two members of the database have different data, and no majority can decide which data are right.",
+        "the etcd member of {node!n}: {difference}",
+        cause="Two etcd members have different data, and no majority can decide which data are right.",
         remedy="start the other voters. With two voters, rebuild the member on the faulty disk: "
         "quorate node rebuild-member NODE --force. Or restore a backup",
     ),
     "store_port_taken": Message(
-        "the database member of {node!n} does not work: {why}",
+        "the etcd member of {node!n} does not work: {why}",
         cause="Another program on this machine uses a port that belongs to the cluster database.",
         remedy="stop the program that uses port {port}, or give it another port; the member then starts again (log: "
         "/var/log/quorate/etcd.log). To find the program, run as root on {node!n}: ss -ltnp 'sport = :{port}'",
@@ -392,7 +392,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "witness_release_differs": Message(
         "the witness host has release {release}, but the node that answers has release {expected}",
-        cause="The witness host runs a member of the cluster database, which needs the same release.",
+        cause="The witness host runs an etcd member, which needs the same release.",
         remedy="install the same version of Quorate on the witness host as on the nodes: {version}",
     ),
 }

@@ -76,7 +76,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "program_database_silent": Message(
         "the cluster database does not answer: {problem}",
-        cause="This node has no connection to the majority of the cluster, or the database has a problem.",
+        cause="This node has no connection to the majority of the cluster, or the cluster database has a problem.",
         remedy="repeat the request later; the program can continue its work meanwhile",
     ),
     "program_path_unknown": Message(

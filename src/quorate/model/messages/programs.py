@@ -8,14 +8,14 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "copy_not_written": Message(
-        "this node's local copy of the database cannot be updated: {problem}",
-        cause="Each node keeps a local copy of the database that can be read while the node is stopped. If an update "
-        "of the copy fails, the former copy stays.",
+        "this node's local copy of the cluster database cannot be updated: {problem}",
+        cause="Each node keeps a local copy of the cluster database that can be read while the node is stopped. If an "
+        "update of the copy fails, the former copy stays.",
         remedy="free disk space on this node, and check that the disk answers; the node also works without a "
         "current copy",
     ),
     "database_went_back": Message(
-        "the database lacks changes that {node!n} had read by {at} (revision {revision}): the cluster "
+        "the cluster database lacks changes that {node!n} had read by {at} (revision {revision}): the cluster "
         "was started with the data of nodes that did not have these changes",
         cause="Changes can be lost after a forced quorum, or if a disk lost acknowledged data. The node keeps "
         "its copy of the newer data.",
@@ -52,8 +52,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "clock_before_certificate": Message(
         "the clock of {node!n} shows {now}, but its certificate is valid only from {begin}",
-        cause="The node cannot connect to the database. Its clock is behind, or it was ahead when the certificate was "
-        "made.",
+        cause="The node cannot connect to the cluster database. Its clock is behind, or it was ahead when the "
+        "certificate was made.",
         remedy="set the clock on {node!n}: timedatectl set-ntp true. If the clock is right, run there: quorate node "
         "renew-certificate",
     ),
@@ -83,30 +83,30 @@ PROBLEMS: Final[Messages] = {
         remedy="install Perl: apt install perl-base (Debian, Ubuntu) or dnf install perl-interpreter (Fedora)",
     ),
     "quorum_member_corrupt": Message(
-        "the database member of the quorum resource has damaged data",
-        cause="The database accepts no changes while a member has damaged data. The quorum resource cannot rebuild "
-        "its member, so it needs a new one.",
+        "the etcd member of the quorum resource has damaged data",
+        cause="The cluster database accepts no changes while a member has damaged data. The quorum resource cannot "
+        "rebuild its member, so it needs a new one.",
         remedy="rename the folder of the quorum storage, or stop quorate-witness on the witness host. Changes are "
         "possible again within two minutes. Then remove the vote: quorate quorum set node_majority --wait. "
         "Then set the quorum resource again (docs/explanation/quorum.md)",
     ),
     "store_corrupt": Message(
-        "database member {member} has damaged data",
-        cause="The database accepts no changes while a member has damaged data. A disk or its file system has "
+        "etcd member {member} has damaged data",
+        cause="The cluster database accepts no changes while a member has damaged data. A disk or its file system has "
         "usually failed.",
         remedy="on the machine of this member: systemctl stop quorate. Changes are possible again within two "
         "minutes. Then start the node and give it new data: quorate node rebuild-member {node!q} --force",
     ),
     "store_member_unreached": Message(
-        "this node cannot reach the database of {node!n} (TCP port {client_port}), although {node!n} runs",
-        cause="The heartbeats of the other node arrive, but its database member does not answer. Often a firewall "
+        "this node cannot reach the etcd member of {node!n} (TCP port {client_port}), although {node!n} runs",
+        cause="The heartbeats of the other node arrive, but its etcd member does not answer. Often a firewall "
         "blocks TCP.",
         remedy="first see what quorate status on {node!n} reports, for example another program on its ports; "
         "otherwise open TCP ports {client_port} and {peer_port} between all nodes, and check the firewall of {node!n}",
     ),
     "store_no_space": Message(
-        "database member {member} is full",
-        cause="The database accepts no changes until every member has space again.",
-        remedy="wait up to 15 minutes: the database deletes old history, and then changes are possible again",
+        "etcd member {member} is full",
+        cause="The cluster database accepts no changes until every member has space again.",
+        remedy="wait up to 15 minutes: the cluster database deletes old history, and then changes are possible again",
     ),
 }

@@ -58,7 +58,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "light_address_credentials": Message(
         "the endpoint contains a user name or password, which everybody can read in the cluster database",
-        cause="The address of a light witness is in the database. Somebody may have read the credentials already.",
+        cause="The address of a light witness is in the cluster database. Somebody may have read the credentials "
+        "already.",
         remedy="create new credentials, and write them into light-witness.toml on each node "
         "(docs/howto/light-witness.md)",
     ),

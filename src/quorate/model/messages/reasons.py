@@ -1,6 +1,6 @@
 """Contains the messages that give the reasons for decisions about groups and nodes (design §1, promise 5).
 
-The database stores only the code of a reason, and up to three values: `node`, `subject` and `detail`.
+The cluster database stores only the code of a reason, and up to three values: `node`, `subject` and `detail`.
 """
 
 from __future__ import annotations

@@ -304,7 +304,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_count": Message(
         "one request can make 1 to {most} changes, but {given} were given",
-        cause="All changes of a request are one transaction of the database, and its size is limited.",
+        cause="All changes of a request are one transaction of the cluster database, and its size is limited.",
         remedy="use several requests",
     ),
     "change_not_combinable": Message(

@@ -10,33 +10,33 @@ _FENCE_DEVICE: Final = (
     "create a fence device: quorate fence create NAME --agent AGENT --node NODE=PLUG (docs/howto/fencing.md)"
 )
 _HEARTBEATS_VITAL: Final = (
-    "No group stops, because the nodes renew their leases through the database. But heartbeats are needed to notice a "
-    "lost node fast."
+    "No group stops, because the nodes renew their leases through the cluster database. But heartbeats are needed to "
+    "notice a lost node fast."
 )
 
 PROBLEMS: Final[Messages] = {
     "database_silent": Message(
-        "the database has not answered this node for {age} s, so everything that the node shows is outdated",
-        cause="The database has no majority, or this node does not reach the database. The groups of the node "
+        "the cluster database has not answered this node for {age} s, so everything that the node shows is outdated",
+        cause="The cluster database has no majority, or this node does not reach it. The groups of the node "
         "run on, because the node still has its lease.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_silent_and_lease_over": Message(
-        "the database has not answered this node for {age} s, so everything that the node shows is "
-        "outdated. The lease of the node has expired: the node runs no resources until the database "
+        "the cluster database has not answered this node for {age} s, so everything that the node shows is "
+        "outdated. The lease of the node has expired: the node runs no resources until the cluster database "
         "answers again",
         cause="Without a lease, the node cannot know if other nodes have already taken its groups.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_unread": Message(
-        "the database has not answered this node since its start {age} s ago, so the node has no data yet",
-        cause="The database has no majority, or this node does not reach the database.",
+        "the cluster database has not answered this node since its start {age} s ago, so the node has no data yet",
+        cause="The cluster database has no majority, or this node does not reach it.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_unread_and_no_lease": Message(
-        "the database has not answered this node since its start {age} s ago, so the node has no data "
-        "yet. The node has no lease: it runs no resources until the database answers",
-        cause="The database has no majority, or this node does not reach the database.",
+        "the cluster database has not answered this node since its start {age} s ago, so the node has no data "
+        "yet. The node has no lease: it runs no resources until the cluster database answers",
+        cause="The cluster database has no majority, or this node does not reach it.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "embedded_failure": Message(
@@ -107,7 +107,7 @@ PROBLEMS: Final[Messages] = {
         remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
     ),
     "member_timings_wait": Message(
-        "the database member of {node!n} still runs with the timings of the former profile",
+        "the etcd member of {node!n} still runs with the timings of the former profile",
         cause="A member takes new timings when it starts. The cluster restarts a member only if the others have a "
         "majority without it. Until then, the lease does not become shorter.",
         remedy="start the voters that are down; if all are up, run when it suits you: quorate node restart {node!q}",
@@ -193,18 +193,18 @@ PROBLEMS: Final[Messages] = {
         remedy="the cluster restarts it{at: at TIME}; see what helps: quorate explain group {group!q}",
     ),
     "heartbeats_blocked": Message(
-        "{node!n} reaches the database, but does not receive the heartbeats of {senders}",
+        "{node!n} reaches the cluster database, but does not receive the heartbeats of {senders}",
         cause=f"A firewall or a fault of the network blocks the heartbeats. {_HEARTBEATS_VITAL}",
         remedy="open UDP port {port} on {node!n}, and in every firewall on the way to it",
     ),
     "heartbeats_blocked_everywhere": Message(
-        "all nodes reach the database, but no node receives heartbeats of another node: they are blocked",
+        "all nodes reach the cluster database, but no node receives heartbeats of another node: they are blocked",
         cause=_HEARTBEATS_VITAL,
         remedy="open UDP port {ports} on all nodes, and in every firewall between them",
     ),
     "heartbeats_blocked_one_way": Message(
-        "{node!n} reaches the database, but does not receive the heartbeats of {senders}. The heartbeats of {node!n} "
-        "reach {hearers}",
+        "{node!n} reaches the cluster database, but does not receive the heartbeats of {senders}. The heartbeats of "
+        "{node!n} reach {hearers}",
         cause=f"The heartbeats are blocked in one direction only, usually by a firewall. {_HEARTBEATS_VITAL}",
         remedy="open UDP port {port} on {node!n}, and in every firewall on the way to it",
     ),
@@ -219,7 +219,7 @@ PROBLEMS: Final[Messages] = {
         remedy="write a shorter note, or several notes",
     ),
     "strict_source_check": Message(
-        "rp_filter is 1 on {nodes}, so a change of the network can stall the database",
+        "rp_filter is 1 on {nodes}, so a change of the network can stall the cluster database",
         cause="After a fault, two nodes can use different networks for some seconds. A strict reverse path filter "
         "drops their packets in this time.",
         remedy="on {nodes}: sysctl -w net.ipv4.conf.all.rp_filter=2; write the setting into a file in /etc/sysctl.d, "
@@ -231,13 +231,14 @@ PROBLEMS: Final[Messages] = {
         remedy="write down elsewhere what you found",
     ),
     "joining_node_hears_nothing": Message(
-        "{node!n} cannot be admitted: it reaches the database, but does not receive the heartbeats of {coordinator!n}",
+        "{node!n} cannot be admitted: it reaches the cluster database, but does not receive the heartbeats of "
+        "{coordinator!n}",
         cause="The coordinator admits a node only if heartbeats arrive in both directions.",
         remedy="open UDP port {port} on {node!n}, and in every firewall between this node and {coordinator!n}",
     ),
     "joining_node_not_heard": Message(
         "{node!n} cannot be admitted: its heartbeats do not reach {coordinator!n}",
-        cause="The node certainly runs, because its member of the database answers. The coordinator admits only "
+        cause="The node certainly runs, because its etcd member answers. The coordinator admits only "
         "a node whose heartbeats it receives.",
         remedy="open UDP port {port} on {node!n} and {coordinator!n}, and in every firewall between the two nodes",
     ),
@@ -291,8 +292,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_outside": Message(
         "{node!n} sends heartbeats, but does not take part in the cluster",
-        cause="The node runs, but has not asked to be admitted. It does not reach the database, or its version of "
-        "Quorate is too old.",
+        cause="The node runs, but has not asked to be admitted. It does not reach the cluster database, or its version "
+        "of Quorate is too old.",
         remedy="{steps:find the reason on the node: quorate status}",
     ),
     "type_versions_differ": Message(
@@ -307,7 +308,7 @@ PROBLEMS: Final[Messages] = {
         remedy="use {installed}, while all groups run on: quorate node upgrade {node!q} --wait",
     ),
     "member_runs_former_etcd": Message(
-        "the database member of {node!n} runs etcd {running}, but etcd {installed} is installed on its machine",
+        "the etcd member of {node!n} runs etcd {running}, but etcd {installed} is installed on its machine",
         cause="An upgrade of etcd does not restart the member. `node upgrade` restarts only the member, and all groups "
         "run on. If the other members have no majority without it, the node must restart.",
         remedy="use etcd {installed}: quorate node {verb:upgrade} {node!q} --wait",
@@ -332,7 +333,7 @@ PROBLEMS: Final[Messages] = {
         remedy="find out why the node fails; {steps:end the quarantine: quorate node clear-quarantine NODE}",
     ),
     "record_damaged": Message(
-        "record {record} of the database cannot be read: {why}",
+        "record {record} of the cluster database cannot be read: {why}",
         cause="The cluster ignores a damaged record, so an object or a setting is missing.",
         remedy="restore a backup: quorate cluster restore FILE",
     ),

@@ -135,19 +135,19 @@ PROBLEMS: Final[Messages] = {
     ),
     "quorum_disk_without_file_system": Message(
         "a quorum disk needs the file system ext4 or XFS, but {path} has {found}",
-        cause="The database member on the quorum disk keeps its data in files. Quorate never formats a disk.",
+        cause="The etcd member on the quorum disk keeps its data in files. Quorate never formats a disk.",
         remedy="if the disk has no data that you need, format it on one node: mkfs.ext4 {path}",
     ),
     "quorum_member_missing": Message(
         "the data of the quorum resource are missing on {path}, or incomplete, so it cannot vote",
-        cause="The node controls the quorum storage, but the folder of the database member is not there, or "
+        cause="The node controls the quorum storage, but the folder of the etcd member is not there, or "
         "it was copied while the member ran. A member that has voted never starts again without all its data.",
         remedy="start all nodes. If they have a majority, the cluster creates the data again. If a node is lost for "
         "good: quorate cluster start --force-quorum",
     ),
     "quorum_storage_blocks": Message(
         "this node cannot use the quorum storage: {why}",
-        cause="The database does not answer, and the vote of the quorum resource may be what it lacks.",
+        cause="The cluster database does not answer, and the vote of the quorum resource may be what it lacks.",
         remedy="{steps:check that this node can reach the storage}",
     ),
     "quorum_storage_claim_moves": Message(
@@ -175,7 +175,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "quorum_storage_held": Message(
         "{holder} controls the quorum storage",
-        cause="Only one node at a time can run the member of the database on the quorum storage.",
+        cause="Only one node at a time can run the etcd member on the quorum storage.",
         remedy="wait until the storage is released, or stop the node or process that controls it",
     ),
     "quorum_storage_lock_fails": Message(

@@ -179,7 +179,7 @@ PROBLEMS: Final[Messages] = {
     "validation_round_trip_long": Message(
         "an answer between {sender} and {receiver} takes {time_ms} ms over network {network}; more than {limit_ms} ms "
         "is too long for the profile `default`",
-        cause="The profile of a cluster says how often the members of the cluster database exchange messages.",
+        cause="The profile of a cluster says how often the etcd members exchange messages.",
         remedy="create the cluster with --profile wide, or connect the machines by a faster network",
     ),
     "validation_storage_not_checked": Message(

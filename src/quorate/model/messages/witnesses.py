@@ -8,24 +8,24 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "forced_quorum_changed": Message(
-        "the database was changed by another command at the same time",
+        "the cluster database was changed by another command at the same time",
         cause="The lost voters are already removed. Only the record of the forced quorum is missing.",
         remedy="run the same command again",
     ),
     "forced_quorum_not_written": Message(
-        "the database did not accept the change: {problem}",
+        "the cluster database did not accept the change: {problem}",
         cause="The lost voters are already removed. Only the record of the forced quorum is missing.",
         remedy="run the command again; it continues where it stopped",
     ),
     "forcing_data_unusable": Message(
-        "no database member can be created from the data in {path}: {problem}",
+        "no etcd member can be created from the data in {path}: {problem}",
         cause="The previous member of this node cannot be elected, so quorum is forced with a copy of its data file.",
         remedy="if the disk is full, free some space and run the command again. Otherwise, run it on another node, or "
         "restore a backup",
     ),
     "forcing_member_ended": Message(
-        "database member {member} ended: {line}",
-        cause="To force quorum, this machine starts its own database member, and temporary members for lost "
+        "etcd member {member} ended: {line}",
+        cause="To force quorum, this machine starts its own etcd member, and temporary members for lost "
         "nodes. LINE is the last line of the member's log.",
         remedy="nothing was changed; make sure that the machines of all lost nodes are off, then run the command again",
     ),
@@ -68,13 +68,13 @@ PROBLEMS: Final[Messages] = {
         remedy="name only other nodes with --without",
     ),
     "no_database_copy": Message(
-        "{node!n} has no database member, so quorum cannot be forced with its data",
-        cause="Quorum is forced with the data of the database member on the node on which the command runs.",
+        "{node!n} has no etcd member, so quorum cannot be forced with its data",
+        cause="Quorum is forced with the data of the etcd member on the node on which the command runs.",
         remedy="run this command on a node that had a vote",
     ),
     "no_leader": Message(
-        "the database had no leader after {limit_s} s",
-        cause="The database member of this node was not elected. A lost node that still runs can prevent this.",
+        "the cluster database had no leader after {limit_s} s",
+        cause="The etcd member of this node was not elected. A lost node that still runs can prevent this.",
         remedy="nothing was changed; make sure that the machines of all lost nodes are off, then run the command again",
     ),
     "nothing_to_force": Message(
@@ -100,12 +100,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "voters_not_removed": Message(
         "some of the lost voters could not be removed",
-        cause="The database did not accept a removal within one minute.",
+        cause="The cluster database did not accept a removal within one minute.",
         remedy="run the command again; it continues where it stopped",
     ),
     "voters_not_reported": Message(
-        "the database member of {node!n} did not report its voters within {limit_s} s",
-        cause="The database member of this node was started to force quorum, but it did not answer in time.",
+        "the etcd member of {node!n} did not report its voters within {limit_s} s",
+        cause="The etcd member of this node was started to force quorum, but it did not answer in time.",
         remedy="nothing was changed; run the command again",
     ),
     "witness_already": Message(

@@ -50,8 +50,8 @@ class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
 DESCRIPTIONS: Final = {
     "api_port": "Port of the REST API, with mutual TLS. The other nodes connect to it, so change it with care.",
     "heartbeat_port": "UDP port for heartbeats between nodes.",
-    "client_port": "Port of this node's database member for the daemons of all nodes.",
-    "peer_port": "Port for the connections between database members.",
+    "client_port": "Port of this node's etcd member for the daemons of all nodes.",
+    "peer_port": "Port for the connections between etcd members.",
     "console_port": "Port of the web console, for browsers. 0: this node has no web console.",
     "etcd": "Path of the etcd binary. Empty: search the usual folders.",
     "allow_untested_etcd": "Accept a series of etcd that is newer than those with which Quorate was tested.",

@@ -119,13 +119,13 @@ def archive_folder(data_dir: Path, never_voted: Path) -> str:
     if never_voted.exists():
         shutil.rmtree(data_dir)
         never_voted.unlink()
-        return "the folder of the removed database member was deleted, because the member never had a vote"
+        return "the folder of the removed etcd member was deleted, because the member never had a vote"
     former_folders = archived_folders(data_dir)
     archived = data_dir.with_name(f"{data_dir.name}.retired-{_number(former_folders[-1]) + 1 if former_folders else 1}")
     data_dir.rename(archived)
     for old in [*former_folders, archived][:-ARCHIVED_KEPT]:
         shutil.rmtree(old)
-    return f"the folder of the removed database member was renamed to {archived}"
+    return f"the folder of the removed etcd member was renamed to {archived}"
 
 
 class LocalMember:
@@ -183,7 +183,7 @@ class LocalMember:
             if self._file_paths.cluster_formed.exists():
                 log.info(
                     "database member",
-                    detail=f"{self.data_dir} is missing, although the cluster has data; restore it. The database "
+                    detail=f"{self.data_dir} is missing, although the cluster has data; restore it. The etcd "
                     "member is not started",
                 )
                 return False
@@ -283,12 +283,12 @@ class LocalMember:
                 return unsafe[0].what
             voters = sum(1 for m in members if not m.isLearner)
             if voters >= MAX_VOTERS:
-                return f"the cluster has {voters} voters, which is enough; this node needs no database member"
+                return f"the cluster has {voters} voters, which is enough; this node needs no etcd member"
             if any(m.isLearner for m in members):
-                return "another database member must get its vote first"  # etcd allows only one learner
+                return "another etcd member must get its vote first"  # etcd allows only one learner
             await in_thread(write_file, self._never_voted, b"")
             added = await self._etcd_client.add_member([url], learner=True)
-            log.info("database member", detail="the database member was added as a learner")
+            log.info("database member", detail="the etcd member was added as a learner")
             self._start(spec, self._initial(spec, added.members), new=False)
             return ""
         if mine.isLearner:
@@ -299,7 +299,7 @@ class LocalMember:
             elif await self._has_other_id(mine):
                 await in_thread(write_file, self._never_voted, b"")
                 await self.start_empty(members)
-                return "the new database member had taken the id of a removed one, and starts again"
+                return "the new etcd member had taken the id of a removed one, and starts again"
             if not spec.vote_pending or self._marked_member != mine.id:
                 # The coordinator may be clearing the mark of a former member. A new revision makes that fail.
                 if await self._record(known, replace(spec, vote_pending=True)):
@@ -308,7 +308,7 @@ class LocalMember:
             await in_thread(self._never_voted.unlink, missing_ok=True)
             await in_thread(flush_folder, self._never_voted.parent)  # with this file, a voter's data would be deleted
             await self._etcd_client.promote_member(mine.id)
-            log.info("database member", detail="the database member has all data now, and votes")
+            log.info("database member", detail="the etcd member has all data now, and votes")
             return ""
         await self._record(known, replace(spec, votes=1, vote_pending=False))
         return ""
@@ -335,7 +335,7 @@ class LocalMember:
             # Without this order, the sentinel would start even an ended member again, with a new folder.
             self._context.send_to_sentinel(EndProcess("etcd"))
             self._ended = True
-            return "this node's database member was removed from the cluster, so its process is ended"
+            return "this node's etcd member was removed from the cluster, so its process is ended"
         self._ended = False
         message = await in_thread(archive_folder, self.data_dir, self._never_voted)
         self._on_archived()

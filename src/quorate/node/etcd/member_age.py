@@ -161,13 +161,13 @@ class MemberAge:
                     if not logged and refused_by:
                         log.warning(
                             "database member",
-                            detail="the database member is not started yet: another machine has the identity of "
+                            detail="the etcd member is not started yet: another machine has the identity of "
                             f"this node (reported by node {', '.join(map(str, refused_by))})",
                         )
                     elif not logged and running:
                         log.warning(
                             "database member",
-                            detail="the database member is not started yet: a member with an older disk must stop "
+                            detail="the etcd member is not started yet: a member with an older disk must stop "
                             f"first (node {', '.join(map(str, running))})",
                         )
                     logged = logged or bool(running or refused_by)
@@ -243,10 +243,10 @@ class MemberAge:
             case OlderLog(than_data=True):
                 return "its data file is newer than its log: the files were copied while the member ran"
             case OlderLog(seen_by=()):
-                return "its disk has the data of a removed database member: a copy or a snapshot was restored"
+                return "its disk has the data of a removed etcd member: a copy or a snapshot was restored"
             case OlderLog(seen_by=(self._node,)):
                 return (
-                    "its disk is older than what this node remembers of it: a copy or a snapshot of the database "
+                    "its disk is older than what this node remembers of it: a copy or a snapshot of the etcd "
                     "member was restored"
                 )
             case OlderLog(seen_by=nodes):
@@ -260,7 +260,7 @@ class MemberAge:
             case LogAhead(of=nodes):
                 older = f"an older disk of node {', '.join(map(str, nodes))}" if nodes else "older data"
                 return (
-                    "its disk has changes that the database does not have: the cluster started without this "
+                    "its disk has changes that the cluster database does not have: the cluster started without this "
                     f"node, from {older}"
                 )
 
@@ -332,7 +332,7 @@ class MemberAge:
         """
         self.stopped, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
-        log.warning("database member", detail=f"the database member does not run: {self.problem()}")
+        log.warning("database member", detail=f"the etcd member does not run: {self.problem()}")
         try:
             match found:
                 case LogAhead(of=nodes):

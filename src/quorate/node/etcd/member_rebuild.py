@@ -79,7 +79,7 @@ class MemberRebuild:
         members = await listed_by(context.file_paths, other, urls, LISTED_LIMIT_S) if is_safe() else ()
         if len(members) != len(urls) or any(member.isLearner for member in members) or not is_safe():
             return False
-        log.warning("database member", detail=f"the database member is being rebuilt: {self._problem}")
+        log.warning("database member", detail=f"the etcd member is being rebuilt: {self._problem}")
         await self._member.start_empty(members)
         return True
 
@@ -93,9 +93,9 @@ class MemberRebuild:
             self._why = why
             log.warning(
                 "database member",
-                detail=f"the database member cannot be rebuilt automatically: {why}"
+                detail=f"the etcd member cannot be rebuilt automatically: {why}"
                 if why
-                else "the database member can be rebuilt automatically",
+                else "the etcd member can be rebuilt automatically",
             )
         if why:
             return False
@@ -125,7 +125,7 @@ class MemberRebuild:
         try:
             await executor.execute(self._api, lambda view, at: rebuild_member(view, name, request, at), change_context)
         except (executor.TemporarilyRefused, executor.ChangeOutcomeUnknown, Refused) as problem:
-            log.warning("database member", detail=f"the database member is not rebuilt yet: {problem}")
+            log.warning("database member", detail=f"the etcd member is not rebuilt yet: {problem}")
             return False
-        log.warning("database member", detail=f"the database member is being rebuilt: {self._problem}")
+        log.warning("database member", detail=f"the etcd member is being rebuilt: {self._problem}")
         return True

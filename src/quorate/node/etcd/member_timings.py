@@ -50,5 +50,5 @@ class MemberTimingsTask:
         if runs_with_ms in {0, wanted_election_ms(self._view)}:
             return  # the member has restarted, and its report will say so
         if self._member.start_existing(context.own_spec(), context.nodes()):
-            log.info("timings", detail=f"the database member restarts for profile {self._view.cluster_spec.profile}")
+            log.info("timings", detail=f"the etcd member restarts for profile {self._view.cluster_spec.profile}")
             context.send_to_sentinel(RestartProcess("etcd"))

@@ -130,7 +130,7 @@ class MemberVersionTask:
             and await self._do_others_answer()
         )
         if may_restart and self._member.start_existing(context.own_spec(), context.nodes()):
-            log.info("upgrade", detail=f"the database member restarts with etcd {report.installed}")
+            log.info("upgrade", detail=f"the etcd member restarts with etcd {report.installed}")
             context.send_to_sentinel(RestartProcess("etcd"))
             self._ended_pid = pid
         else:

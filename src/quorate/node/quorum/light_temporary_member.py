@@ -57,7 +57,7 @@ class LightTemporaryMember:
         own = context.own_spec()
         members = await listed_by(context.file_paths, own, (own.peer_url, other.peer_url), LISTED_LIMIT_S)
         if not members:
-            return "this node's database member does not list both voters"
+            return "this node's etcd member does not list both voters"
         self._ended = False
         await in_thread(self._make_folder)
         tls = await in_thread(temporary_member_certificate, context.file_paths, own, (other,), self._folder / "pki")

@@ -140,7 +140,7 @@ class LightWitnessTask:
             return False
         sole = not any(spec.votes for spec in self._context.nodes() if spec.node != self._context.node)
         if self._access.names_another() and (sole or self._access.note_file.note.alone):
-            detail = "the database member is not started: only this node votes, but the record names the other node"
+            detail = "the etcd member is not started: only this node votes, but the record names the other node"
             log.warning("light witness", detail=detail)
             self.has_forbidden_start = True
         return self.has_forbidden_start
@@ -182,7 +182,7 @@ class LightWitnessTask:
         now = boot_time_s()
         self._has_no_leader = pair is None or not pair.leads
         if pair is None:
-            self._set_reason("this node's database member does not answer")
+            self._set_reason("this node's etcd member does not answer")
             await self._report("")
             return CHECK_OFTEN_S if self._context.own_spec().votes else CHECK_INTERVAL_S
         self._led_at = max(self._led_at, now) if pair.leads else self._led_at

@@ -169,7 +169,7 @@ class ApiContext:
                     try:
                         return durations(await self._context.etcd_client.page(endpoint, "/metrics"))
                     except EtcdError as problem:
-                        log.info("validation", detail=f"the database member did not tell its speed: {problem!r}")
+                        log.info("validation", detail=f"the etcd member did not tell its speed: {problem!r}")
                     await asyncio.sleep(ASK_AGAIN_S)
         return None
 

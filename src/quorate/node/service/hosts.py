@@ -130,7 +130,7 @@ class HostConnections:
         return connection
 
     def _spawn(self, work: Coroutine[object, object, None], name: str) -> asyncio.Task[None]:
-        assert self._group is not None, "nothing is decided about resources before the database was read"
+        assert self._group is not None, "nothing is decided about resources before the cluster database was read"
         return self._group.create_task(work, name=name, context=Context())  # not in the pool of the task that asks
 
     def running(self, children: dict[str, int]) -> None:

@@ -84,8 +84,8 @@ class OwnEviction:
                 detail=f"cluster {name} does not list this node, and does not say that it was evicted; it takes no "
                 "part",
                 code="node_not_listed",
-                remedy="the database may be an old copy; to use this machine again: stop the node, then quorate "
-                "node cleanup --yes",
+                remedy="the cluster database may be an old copy; to use this machine again: stop the node, then "
+                "quorate node cleanup --yes",
             )
 
     def evicted(self, record: EvictedNode) -> None:

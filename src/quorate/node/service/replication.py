@@ -53,7 +53,7 @@ class Replication:
             except Compacted:
                 continue
             except StoreError as problem:
-                log.retry("replication", detail=f"the database cannot be read: {problem}")
+                log.retry("replication", detail=f"the cluster database cannot be read: {problem}")
                 self._limit_s = min(2 * self._limit_s, READ_LONGEST_S)  # a large database may need more time
                 await asyncio.sleep(READ_PAUSE_S)
 
@@ -68,7 +68,8 @@ class Replication:
         if schema.value != SCHEMA:
             log.error(
                 "replication",
-                detail="the database contains records of another release of Quorate; this node does not read them",
+                detail="the cluster database contains records of another release of Quorate; this node does not read "
+                "them",
                 code="schema_differs",
                 remedy="install the release that the other nodes have",
             )
@@ -107,10 +108,10 @@ class Replication:
         if file_paths.cluster_formed.exists():
             log.warning(
                 "replication",
-                detail="the database holds nothing of this cluster, which has had one; nothing is written",
+                detail="the cluster database holds nothing of this cluster, which has had one; nothing is written",
                 code="store_foreign_or_emptied",
                 where=str(file_paths.store),
-                remedy="restore the database folder of this node",
+                remedy="restore the etcd data folder of this node",
             )
             await asyncio.sleep(FOREIGN_PAUSE_S)
             return

@@ -145,7 +145,9 @@ class Shutdown:
             try:
                 await context.store.commit([guard(key, known)], [Put(key, encode(intent))])
             except StoreError as problem:
-                log.retry("shutdown", detail=f"the database cannot record yet that the node is stopping: {problem}")
+                log.retry(
+                    "shutdown", detail=f"the cluster database cannot record yet that the node is stopping: {problem}"
+                )
                 await asyncio.sleep(10 * CHECK_INTERVAL_S)
             await asyncio.sleep(CHECK_INTERVAL_S)
 

@@ -106,7 +106,7 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
             EtcdClient([plan.own.client_url], tls=tls_context(file_paths.pki)) as etcd_client,
         ):
             await _wait_for_leader(etcd_client, running)
-            say(f"the database works with the data of {with_kind(plan.own.name)}")
+            say(f"the cluster database works with the data of {with_kind(plan.own.name)}")
             await _remove_others(etcd_client, plan, say)
             view = await _record_result(etcd_client, plan, author=author, at=at)
         await in_thread(_prepare_start, file_paths, plan, view)

@@ -164,7 +164,9 @@ class CheckpointTask:
                     raise
                 # The resource was online here under this same assignment. So the files on this node are the newest
                 # ones, even if the database cannot be read.
-                log.info("checkpoint", detail=f"{point.path} is not changed, because the database cannot be read")
+                log.info(
+                    "checkpoint", detail=f"{point.path} is not changed, because the cluster database cannot be read"
+                )
                 return
             if watched.is_unsaved and watched.token == command.token and _same_content(watched.state, stored.state):
                 log.info("checkpoint", detail=f"{point.path} is not changed, because it is newer than the saved files")

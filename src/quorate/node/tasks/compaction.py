@@ -103,7 +103,7 @@ class CompactionTask:
             try:
                 await self.check(boot_time_s())
             except (EtcdError, StoreError) as problem:
-                log.retry("store", detail=f"the cleanup of the database is delayed: {problem}")
+                log.retry("store", detail=f"the cleanup of the cluster database is delayed: {problem}")
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def check(self, now: float) -> None:
@@ -126,7 +126,7 @@ class CompactionTask:
         ):
             log.info(
                 "store",
-                detail=f"the database file had {status.dbSize - status.dbSizeInUse} unused bytes and was defragmented",
+                detail=f"the etcd data file had {status.dbSize - status.dbSizeInUse} unused bytes and was defragmented",
             )
             await self._etcd_client.defragment(endpoint)
 

@@ -87,4 +87,4 @@ class EvictionTask:
         for member in members:
             if evicted & set(member.peerURLs):
                 await self._etcd_client.remove_member(member.id)
-                log.info("eviction", detail=f"database member {member.id:x} of an evicted node was removed")
+                log.info("eviction", detail=f"etcd member {member.id:x} of an evicted node was removed")

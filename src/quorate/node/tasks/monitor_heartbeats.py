@@ -66,7 +66,7 @@ class MonitorHeartbeatTask(LocalValue):
 
     def _message(self) -> AlertMessage:
         cluster, at = cluster_name(self.context), utc_text(self.context.wall_time_s())
-        what = "the cluster has a coordinator, and its database accepts writes"
+        what = "the cluster has a coordinator, and the cluster database accepts writes"
         return AlertMessage(
             id=f"alive-{at}",
             state="alive",

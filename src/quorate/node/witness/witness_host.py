@@ -144,11 +144,11 @@ class WitnessedCluster:
                 initial = next(m for m in listed if (own := self._own_member(m)) is not None and own.id == member)
                 await self._run_member(peers, member, initial)
             case NoMember():
-                self._log_once("waiting: the cluster has not added the database member of this witness host yet")
+                self._log_once("waiting: the cluster has not added the etcd member of this witness host yet")
                 await self._answer_until_change(peers, "waiting", listed, decision)
             case MemberDataLost(id=member):
                 self._log_once(
-                    f"the data of database member {member:x} are missing in {self._folder.path}; this witness "
+                    f"the data of etcd member {member:x} are missing in {self._folder.path}; this witness "
                     "host needs a new member"
                 )
                 await self._answer_until_change(peers, "lacks data", listed, decision)
@@ -210,9 +210,7 @@ class WitnessedCluster:
             self._log_once(f"the age of the data on this disk is not known: {problem}")
             return True
         if own is None:  # the witness host stopped while it created the member, or the log was deleted
-            self._log_once(
-                f"database member {member:x} has a folder without a log; this witness host needs a new member"
-            )
+            self._log_once(f"etcd member {member:x} has a folder without a log; this witness host needs a new member")
             return False
         if await in_thread(has_wrong_log, self._folder.data(member), f"{member:x}"):
             self._log_once(f"the data of member {member:x} do not fit its log; this witness host needs a new member")
@@ -227,7 +225,7 @@ class WitnessedCluster:
                         return True
                     case OlderLog():
                         self._log_once(
-                            f"database member {member:x} does not run: its disk is older than it was, because a copy "
+                            f"etcd member {member:x} does not run: its disk is older than it was, because a copy "
                             "or a snapshot was restored; this witness host needs a new member"
                         )
                         return False
@@ -243,7 +241,7 @@ class WitnessedCluster:
             self._log_once(f"{problem.what}; {problem.remedy}")
             async with self._status_server("waiting"):
                 return await asyncio.sleep(CHECK_INTERVAL_S)
-        self._log_once(f"database member {member:x} is running")
+        self._log_once(f"etcd member {member:x} is running")
         # Nodes connect from changing addresses. So etcd checks that the cluster's own authority signed a node's
         # certificate. etcd does not compare the addresses in the certificate with the address of the node.
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
@@ -254,7 +252,7 @@ class WitnessedCluster:
             status = await process.wait()
         finally:
             await end_owned(process, END_LIMIT_S)
-        self._log_once(f"database member {member:x} has ended with status {status}: see {self._folder.log}")
+        self._log_once(f"etcd member {member:x} has ended with status {status}: see {self._folder.log}")
         # A removed member ends at once. If the disk is older than its successor, only the nodes can make a new member.
         forgotten = forgotten_members(self._own_members(await self._listed(peers)), self._folder.created_members())
         async with self._status_server("lacks data" if forgotten else "waiting", forgotten):
