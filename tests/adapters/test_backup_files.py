@@ -47,7 +47,7 @@ def test_backup_to_a_folder_gets_a_new_file_and_backup_to_a_file_replaces_it(tmp
 def test_backup_to_an_unusable_target_is_refused_and_changes_no_file(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("kept")
     for folder in (tmp_path / "file", tmp_path / "nowhere"):
-        assert refused(folder / "x.tar") == ("backup_folder_missing", f"{folder} is not a folder (267)")
+        assert refused(folder / "x.tar") == ("backup_folder_missing", f"{folder} is not a directory (267)")
     os.mkfifo(tmp_path / "pipe")
     assert refused(tmp_path / "pipe")[0] == "backup_target_unfit"
     assert sorted(path.name for path in tmp_path.iterdir()) == ["file", "pipe"]

@@ -140,7 +140,7 @@ async def test_programs_can_start_and_end_while_the_host_has_many_open_files() -
     ("wrong", "named"),
     [
         (launch("/no/such/program"), "/no/such/program"),
-        (launch("true", working_folder="/no/such/folder"), "working folder"),
+        (launch("true", working_folder="/no/such/folder"), "working directory"),
         (launch("true", user="no-such-user"), "user no-such-user"),
         (launch("true", working_folder="/no\nstarted"), "/no.*started"),
         (launch("true", environment={"X": "y" * 200_000}), "limit"),

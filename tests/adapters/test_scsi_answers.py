@@ -8,5 +8,5 @@ from quorate.adapters.scsi.commands import Answer, ScsiProblem, Status, was_exec
 
 
 def test_refusal_of_debians_iscsi_target_names_the_missing_folder() -> None:
-    with pytest.raises(ScsiProblem, match="create the folder /etc/rtslib-fb-target/pr"):
+    with pytest.raises(ScsiProblem, match="create the directory /etc/rtslib-fb-target/pr"):
         was_executed(Answer(Status.CHECK_CONDITION, sense_key=0x2, sense_code=0x0800), "register")

@@ -92,7 +92,7 @@ def test_installed_node_in_a_container_refuses_to_start_programs(node: dict[str,
 async def test_weak_sandbox_reports_exit_codes_and_failed_starts(launcher: Launcher) -> None:
     process = await launcher.launch(shell("exit 3"), grant)
     assert await process.wait() == Exit(code=3)
-    with pytest.raises(LaunchFailed, match="working folder /missing"):
+    with pytest.raises(LaunchFailed, match="working directory /missing"):
         await launcher.launch(shell("true", "/missing"), grant)
 
 

@@ -82,8 +82,8 @@ def test_file_is_safe_only_if_root_alone_can_change_it_and_every_folder_above(ho
     assert change_problem(str(safe)) == change_problem(f"{tmp_path}/missing/run") == replace_problem("/") == ""
     link.symlink_to(home / "bin")
     for path in (home / "bin/run", home / "missing", link / "run", home / "bin/../../safe/run"):
-        assert change_problem(str(path)) == f"user nobody can change the folder {home}"
-    assert change_problem("/tmp/anybody/can/create/this") == "every user can change the folder /tmp"
+        assert change_problem(str(path)) == f"user nobody can change the directory {home}"
+    assert change_problem("/tmp/anybody/can/create/this") == "every user can change the directory /tmp"
     assert (replace_problem(str(home)), change_problem(str(home))) == ("", f"user nobody can change {home}")
     shutil.chown(safe, group="nogroup")
     safe.chmod(0o775)
@@ -197,7 +197,7 @@ async def test_root_starts_no_program_whose_code_a_user_can_replace(home: Path, 
             Program(arguments=(str(script),), user="root"),
             Program(arguments=("nice", "run"), user="root", environment={"PATH": f"/usr/bin:{home}/bin"}),
         ):
-            with pytest.raises(CannotStart, match="must not run as root, because user nobody can change the folder"):
+            with pytest.raises(CannotStart, match="must not run as root, because user nobody can change the directory"):
                 await sandbox.call(program, limit_ms=20_000)
         assert not (tmp_path / "ran").exists()
         await sandbox.call(Program(arguments=(f"{tmp_path}/safe/run",), user="root"), limit_ms=20_000)
@@ -223,7 +223,7 @@ async def test_root_runs_no_fence_agent_that_a_user_can_replace(home: Path, tmp_
 @pytest.mark.root
 def test_root_loads_no_type_below_a_folder_of_a_user(home: Path) -> None:
     (home / "bin/own.py").touch()
-    with pytest.raises(TypeUnusable, match="user nobody can change the folder"):
+    with pytest.raises(TypeUnusable, match="user nobody can change the directory"):
         load_from(home / "bin/own.py")
 
 

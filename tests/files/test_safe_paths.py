@@ -61,7 +61,7 @@ def test_folder_of_root_is_not_safe_inside_a_folder_of_a_user(folders: Folders) 
         assert not place.guarded, "the user can put another folder in its place"
 
 
-@pytest.mark.parametrize("kind", ["a pipe", "a device", "a folder"])
+@pytest.mark.parametrize("kind", ["a pipe", "a device", "a directory"])
 def test_pipe_device_or_folder_is_refused_at_once_instead_of_a_file(folders: Folders, kind: str) -> None:
     path = folders.users / "file"
     if kind == "a pipe":

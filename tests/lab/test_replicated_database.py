@@ -349,7 +349,7 @@ def test_tablespace_works_on_all_replicas_and_in_a_new_copy(scenario: Scenario) 
     shell_on(scenario, first, f"install -d -o postgres {DISK}/disk")
     assert answer_of(scenario, primary, f"CREATE TABLESPACE space LOCATION '{folder}'") == ""
     assert answer_of(scenario, primary, "CREATE TABLE placed TABLESPACE space AS SELECT 1") == ""
-    scenario.until("the status names the folder", lambda: "needs an empty folder" in str(scenario.ask("status")), 60)
+    scenario.until("the status names the folder", lambda: "needs an empty directory" in str(scenario.ask("status")), 60)
     shell_on(scenario, second, f"install -d -o postgres {folder}")
     trial.wait_for_replicas()
     shell_on(scenario, first, f"touch {DISK}/data/old {folder}/PG_*/ && rm {folder}/PG_*/*/*")

@@ -163,7 +163,7 @@ def test_user_who_owns_a_folder_above_a_volume_cannot_give_the_container_another
         lambda one: isinstance(one, State) and one.state in {ReportedState.FAILED, ReportedState.CANNOT_HERE}
     )
     assert not (system / "planted").exists()
-    assert f"volumes is not safe: user nobody can change the folder {home};" in str(end)
+    assert f"volumes is not safe: user nobody can change the directory {home};" in str(end)
 
 
 def test_archive_that_a_user_can_replace_is_not_imported(host: HostUnderTest, archive: Path, folder: Path) -> None:

@@ -140,7 +140,7 @@ def test_program_that_ends_is_reported_as_failed_with_the_cause(host: HostUnderT
 
 
 @pytest.mark.root
-@pytest.mark.parametrize("kind", ["a pipe", "a symbolic link", "a folder"])
+@pytest.mark.parametrize("kind", ["a pipe", "a symbolic link", "a directory"])
 def test_unusable_pid_file_makes_only_its_own_resource_fail(host: HostUnderTest, folders: Folders, kind: str) -> None:
     path = folders.users / "pid"
     if kind == "a pipe":

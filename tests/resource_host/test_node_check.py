@@ -93,7 +93,7 @@ async def test_mount_point_may_be_missing_but_must_not_hide_files(tmp_path: Path
 
 async def test_root_folder_cannot_be_a_mount_point() -> None:
     found = await results("file_system", device="server:/folder", file_system="nfs", mount_point="/")
-    assert "root folder" in found["mount_point_usable"][1]
+    assert "root directory" in found["mount_point_usable"][1]
 
 
 async def test_missing_systemd_unit_is_found() -> None:

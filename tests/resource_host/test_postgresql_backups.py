@@ -182,7 +182,7 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
 
     (replicas.folder / "n1.empty").mkdir()
     await first.offline()
-    for folder, words in (("n1.empty", "has no database"), ("n2", "is not beside the data folder")):
+    for folder, words in (("n1.empty", "has no database"), ("n2", "is not beside the data directory")):
         with pytest.raises(ResourceFailed, match=words):
             await first.adopt_data(Adoption(1, str(replicas.folder / folder)))
     await replicas.promote(1, 1)

@@ -174,7 +174,7 @@ async def test_mistyped_backup_options_are_refused(replicas: Replicas, version: 
         (["repo1-type=s3", "repo1-path=/db", "repo1-s3-bucket=b"], ""),
         ([path, "repo1-retension-full=2"], "invalid option 'repo1-retension-full'"),
         ([path, "compress-type=zip"], "'zip' is not allowed"),
-        ([f"repo1-path={replicas.folder}/n1/backups"], "is in the data folder"),
+        ([f"repo1-path={replicas.folder}/n1/backups"], "is in the data directory"),
         (["repo1-path=/mnt/bakup/db"], "postgres cannot create one there"),
     ):
         change(replicas[1], backup_options=[*options])

@@ -237,7 +237,7 @@ def test_folder_is_created_on_a_new_disk(node: Node) -> None:
 @pytest.mark.root
 def test_folder_that_clients_must_not_use_is_refused_with_the_remedy(node: Node) -> None:
     (node.disk / "link").symlink_to(node.folder)
-    refusals = {"missing": "create it", "link": f"set folder={node.folder}", "": "share a folder below it"}
+    refusals = {"missing": "create it", "link": f"set folder={node.folder}", "": "share a directory below it"}
     for number, (name, remedy) in enumerate(refusals.items()):
         assert remedy in node.refusal(node.nfs(f"r{number}", folder=str(node.disk / name)))
     node.disk.chmod(0o777)
@@ -286,4 +286,4 @@ def test_folder_that_a_user_could_replace_by_a_link_after_the_start_is_not_share
     """Samba follows the path again for each client."""
     (node.folder / "inner").mkdir()
     refusal = node.refusal(node.samba(folder=str(node.folder / "inner")))
-    assert f"folder is not safe: every user can change the folder {node.folder};" in refusal
+    assert f"folder is not safe: every user can change the directory {node.folder};" in refusal

@@ -131,7 +131,9 @@ class _Walk:
         for name in _names(opened):
             self._left_bytes -= ENTRY_BYTES + len(path) + len(name)
             if self._left_bytes < 0:
-                raise TreeTooLarge(f"the folder has more files than a checkpoint of {MAX_CHECKPOINT_KIB} KiB can hold")
+                raise TreeTooLarge(
+                    f"the directory has more files than a checkpoint of {MAX_CHECKPOINT_KIB} KiB can hold"
+                )
             if not _is_temporary(name):
                 found.append(name)
         return sorted(found)
@@ -139,11 +141,11 @@ class _Walk:
 
 def _open_folder(folder: int, name: str, depth: int = 0) -> int:
     if depth > MAX_DEPTH:
-        raise TreeTooLarge(f"the folder has more than {MAX_DEPTH} levels of subfolders")
+        raise TreeTooLarge(f"the directory has more than {MAX_DEPTH} levels of subdirectories")
     try:
         return os.open(name, _FOLDER, dir_fd=folder)
     except (FileNotFoundError, NotADirectoryError) as problem:
-        raise TreeChanging(f"{name} was replaced while it was read: it is not a folder any more") from problem
+        raise TreeChanging(f"{name} was replaced while it was read: it is not a directory any more") from problem
 
 
 def _names(opened: int) -> Iterator[str]:
@@ -298,7 +300,7 @@ def _closed_folder(folder: int) -> Iterator[int]:
         try:
             status = os.fstat(opened)
             if status.st_uid != os.geteuid() or stat.S_IMODE(status.st_mode) & 0o077:
-                raise TreeChanging(f"the folder {name} was replaced while files were written to it")
+                raise TreeChanging(f"the directory {name} was replaced while files were written to it")
             yield opened
         finally:
             with contextlib.suppress(OSError):

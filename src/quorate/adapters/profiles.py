@@ -104,7 +104,7 @@ def _open_folder(folder: Path, *, new: bool) -> Iterator[tuple[FileLocation, int
         opened = os.open(location.name, flags, dir_fd=location.folder)
         try:
             if new and os.fstat(opened).st_uid != os.geteuid():
-                raise UnsafePath(f"another user has created a folder at {folder}")
+                raise UnsafePath(f"another user has created a directory at {folder}")
             yield location, opened
         finally:
             os.close(opened)

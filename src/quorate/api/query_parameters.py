@@ -68,7 +68,7 @@ QUERY_PARAMETERS: Final = {
         "Go on without the missing replicas, although changes that only these replicas have are lost.", _FLAG
     ),
     "on": QueryParameter("The name of the resource on which the other one would depend.", required=True),
-    "path": QueryParameter("The path of the file or folder.", required=True),
+    "path": QueryParameter("The path of the file or directory.", required=True),
     "text": QueryParameter("Return only entries that contain this text. Upper and lower case do not matter."),
     "kind": QueryParameter("Return only objects of this kind.", {"type": "string", "enum": list(CLASSES)}),
     "object": QueryParameter("Return only this object, which is given by its name or id."),

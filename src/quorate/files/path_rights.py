@@ -83,4 +83,4 @@ def _problem(path: str, *, with_content: bool) -> str:
     except OSError as problem:
         # Only root could change the path up to such an error, and the program will get the same error.
         is_missing = problem.errno in {errno.ENOENT, errno.ENOTDIR, errno.EACCES, errno.ENAMETOOLONG}
-        return "" if is_missing else f"the folders of {path} cannot be checked: {problem.strerror}"
+        return "" if is_missing else f"the directories of {path} cannot be checked: {problem.strerror}"

@@ -32,7 +32,7 @@ _KINDS: Final = {
     stat.S_IFIFO: "a pipe",
     stat.S_IFCHR: "a device",
     stat.S_IFBLK: "a device",
-    stat.S_IFDIR: "a folder",
+    stat.S_IFDIR: "a directory",
     stat.S_IFLNK: "a link",
     stat.S_IFSOCK: "a socket",
 }
@@ -206,7 +206,7 @@ class _Walk:
             guarded = self._guarded and self._is_guarded(status)
             if self._only_guarded and not guarded:
                 folder = os.readlink(f"/proc/self/fd/{self.folder}")  # noqa: PTH115 - see above
-                raise UnsafePath(f"{other_writers(self.folder) or 'another user'} can change the folder {folder}")
+                raise UnsafePath(f"{other_writers(self.folder) or 'another user'} can change the directory {folder}")
             if status is not None and stat.S_ISLNK(status.st_mode) and (self._remaining or follow):
                 self._follow_link(name, status, guarded=guarded)
             elif not self._remaining:
@@ -234,7 +234,7 @@ class _Walk:
         self._links += 1
         if not guarded or not _is_trusted(status.st_uid):
             raise UnsafePath(
-                f"{self._path}: {name} is a symbolic link of user {_name(status.st_uid)}, or in a folder that "
+                f"{self._path}: {name} is a symbolic link of user {_name(status.st_uid)}, or in a directory that "
                 "other users can write to; such links are not followed. Give the path to which the link "
                 "points"
             )

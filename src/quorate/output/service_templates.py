@@ -104,7 +104,7 @@ _COPIES: Final = Question(
     option="--copies",
 )
 _DISK: Final = (
-    Question("device", "Disk", "a name below /dev/disk/by-id, a logical volume, or SERVER:/FOLDER", option="--disk"),
+    Question("device", "Disk", "a name below /dev/disk/by-id, a logical volume, or SERVER:/DIRECTORY", option="--disk"),
     Question(
         "replicated",
         "Kind of disk",
@@ -117,7 +117,7 @@ _DISK: Final = (
         option="--replicated",
     ),
     Question("minor", "Number of a replicated disk", "needed from the second one on; empty: 0", is_optional=True),
-    Question("mount_point", "Mount point", "the folder where the file system is mounted", option="--mount-point"),
+    Question("mount_point", "Mount point", "the directory where the file system is mounted", option="--mount-point"),
     Question(
         "file_system",
         "File system",
@@ -385,11 +385,11 @@ _SERVICES: Final = (
     Template(
         "share",
         "NFS share",
-        "Clients use a folder of a shared or replicated disk over NFS.",
+        "Clients use a directory of a shared or replicated disk over NFS.",
         (
             _NAME,
             *_DISK,
-            Question("folder", "Shared folder", "below the mount point", option="--share"),
+            Question("folder", "Shared directory", "below the mount point", option="--share"),
             Question("clients", "Clients", "their addresses or networks, such as 192.0.2.0/24"),
             _ADDRESS,
         ),
@@ -398,11 +398,11 @@ _SERVICES: Final = (
     Template(
         "smb",
         "SMB share",
-        "Clients, such as Windows, use a folder of a shared or replicated disk over SMB.",
+        "Clients, such as Windows, use a directory of a shared or replicated disk over SMB.",
         (
             _NAME,
             *_DISK,
-            Question("folder", "Shared folder", "below the mount point", option="--smb"),
+            Question("folder", "Shared directory", "below the mount point", option="--smb"),
             Question("share_name", "Name of the share", "empty: the name of the group", is_optional=True),
             Question("users", "First user", "as NAME=password; every node must have this user", is_secret=True),
             _ADDRESS,

@@ -48,10 +48,10 @@ def _settings(arguments: list[str]) -> HostSettings:
         "--heartbeat-keys", default="/nowhere", type=Path, help="path of the keys for the authorities of resources"
     )
     parser.add_argument(
-        "--replicas", default="/nowhere", type=Path, help="folder with what the node must know about its replicas"
+        "--replicas", default="/nowhere", type=Path, help="directory with what the node must know about its replicas"
     )
     parser.add_argument(
-        "--start-notes", type=Path, help="folder for the notes of started agents; default: beside the socket"
+        "--start-notes", type=Path, help="directory for the notes of started agents; default: beside the socket"
     )
     parser.add_argument("--stop", nargs="+", default=(), metavar="ID", help="only stop these agents, and exit")
     given = parser.parse_args(arguments)

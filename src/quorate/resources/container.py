@@ -80,8 +80,8 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.VOLUME,
             path_use=PathUse.ROOT_PASSES_ON,
             default=[],
-            words="folders of the node that the container can use, each FOLDER:FOLDER_IN_CONTAINER; with :ro at the "
-            "end, the container can only read",
+            words="directories of the node that the container can use, each DIRECTORY:DIRECTORY_IN_CONTAINER; with :ro "
+            "at the end, the container can only read",
         ),
         PropertyDefinition(
             name="user",

@@ -40,5 +40,5 @@ def another_database(folder: str) -> CannotComeOnlineHere:
     """Return the error of a replica that gets no copy, because the copy would replace another database."""
     return CannotComeOnlineHere(
         f"{folder} has another database than the primary, and this may be its only copy; check which of the two you "
-        "need; to give this node a replica, rename the folder"
+        "need; to give this node a replica, rename the directory"
     )

@@ -66,7 +66,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.ABSOLUTE_PATH,
             path_use=PathUse.USER_ONLY,
             default="/",
-            words="folder in which the program starts",
+            words="directory in which the program starts",
         ),
         ENVIRONMENT,
         SECRET_ENVIRONMENT,

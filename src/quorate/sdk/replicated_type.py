@@ -114,7 +114,7 @@ class ReplicatedType(ResourceType):
 
         Count the generations in an archive, too. After a crash, the host calls this method again with the same number.
         """
-        raise ResourceFailed(f"this type cannot adopt the data in {adoption.folder or 'its folder'}")
+        raise ResourceFailed(f"this type cannot adopt the data in {adoption.folder or 'its directory'}")
 
     @abstractmethod
     async def has_data(self) -> bool:

@@ -63,10 +63,10 @@ def _fault_of(tree: FileTree) -> str:
         if entry.path in kinds:
             return f"it has {entry.path!r} twice"
         if kinds and (name in {"", ".", ".."} or kinds.get(parent) != "folder"):
-            return f"{entry.path!r} is not in one of its folders"
+            return f"{entry.path!r} is not in one of its directories"
         if not kinds and entry.path:
             return f"it begins with {entry.path!r}, not with itself"
         if entry.mode != entry.mode & _MODES or "\0" in entry.path + entry.target:
-            return f"{entry.path!r} is not a file, folder or link"
+            return f"{entry.path!r} is not a file, directory or link"
         kinds[entry.path] = entry.kind
     return ""

@@ -88,7 +88,7 @@ def test_faults_of_virtual_machines_are_refused_in_other_labs(words: str) -> Non
 def test_virtual_machines_need_namespaces_and_have_no_shared_folder() -> None:
     with pytest.raises(LabError, match="has no virtual machines"):
         Plan("test", 2, "wide", "word", namespaces=False, hardware=EMULATED)
-    with pytest.raises(LabError, match="has no shared folder"):
+    with pytest.raises(LabError, match="has no shared directory"):
         Plan("test", 2, "wide", "word", namespaces=True, quorum="share", hardware=EMULATED)
 
 

@@ -81,7 +81,7 @@ def test_no_user_can_change_the_files_of_a_node_or_its_etcd(tmp_path: Path) -> N
     shutil.chown(program, "nobody")
     assert f"root must not use {program}, because user nobody can change" in run("node run").stderr
     FilePaths(root).settings.parent.chmod(0o777)
-    assert "node.toml, because every user can change the folder" in run("node run").stderr
+    assert "node.toml, because every user can change the directory" in run("node run").stderr
     assert not (tmp_path / "ran").exists()
 
 

@@ -166,7 +166,7 @@ async def test_failed_scheduled_backup_is_reported_and_retried(world: NodeInMemo
     (told,) = [problem for problem in cluster_status(world).problems if problem.where == "backup"]
     assert (told.code, told.severity.value) == ("backup_failing", "error")
     assert "failures in a row: 2" in told.what
-    assert "is not a folder" in told.what
+    assert "is not a directory" in told.what
     folder.mkdir()
     await keeper.check()
     await world.caught_up()

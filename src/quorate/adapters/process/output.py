@@ -128,7 +128,9 @@ class Output:
                 self._file = open_regular(location.folder, location.name, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
                 status = os.fstat(self._file)
                 if status.st_nlink > 1 and not location.guarded:
-                    raise UnsafePath(f"{location.name} has a second hard link, and other users can write to its folder")
+                    raise UnsafePath(
+                        f"{location.name} has a second hard link, and other users can write to its directory"
+                    )
             self._size_bytes = status.st_size
             if rotate and self._size_bytes >= self._half_bytes:  # renaming failed: empty the file, to keep the limit
                 os.ftruncate(self._file, 0)
@@ -158,8 +160,8 @@ class Output:
                     os.close(folder)
         except PermissionError as problem:
             user = self._account.name
-            why = f"user {user} cannot write to it, and root does not write to a folder that other users can change"
-            raise UnsafePath(f"{why}; make that user the owner of the file and its folder") from problem
+            why = f"user {user} cannot write to it, and root does not write to a directory that other users can change"
+            raise UnsafePath(f"{why}; make that user the owner of the file and its directory") from problem
 
     def _is_guarded(self) -> bool:
         """Return True if only root can change to which file the path leads."""

@@ -217,7 +217,7 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int, d
             do_step("no new privileges", kernel.forbid_new_privileges)
         do_step("sandbox", lambda: _die_with(dies_with))
         os.umask(0o022)
-        do_step(f"working folder {request.working_folder}", lambda: os.chdir(request.working_folder))
+        do_step(f"working directory {request.working_folder}", lambda: os.chdir(request.working_folder))
         _wake_first_process(wake)
         do_step(f"program {request.arguments[0]}", lambda: _execute(request.arguments, environment))
     except (OSError, KeyError) as problem:

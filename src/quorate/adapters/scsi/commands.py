@@ -175,7 +175,7 @@ def was_executed(answer: Answer, what: str) -> bool:
         case Status.CHECK_CONDITION if (answer.sense_key, answer.sense_code) == _COMMUNICATION_FAILURE:
             raise ScsiProblem(
                 f"{what}: the storage reports a communication failure (if it is Debian with targetcli, create the "
-                "folder /etc/rtslib-fb-target/pr there)"
+                "directory /etc/rtslib-fb-target/pr there)"
             )
         case _:
             raise ScsiProblem(

@@ -42,7 +42,7 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
     for node in sorted(awaited):
         name = node_title(view, node)
         if node in lost:
-            steps.append(f"if the data still exist on {name}, mount their disk or put their folder back")
+            steps.append(f"if the data still exist on {name}, mount their disk or put their directory back")
         elif node in up:
             steps.append(f"wait for the replica on {name}, or see /var/log/quorate/service.log there")
     if without_never_primary(found.record, found.positions, policy_of(view, found.spec)):
@@ -55,7 +55,9 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
     if others := [node for node in copies if node not in up and node not in awaited]:
         steps.append(f"or start a node with a copy that may be older: {_names(view, others)}")
     if not off and all(node in lost for node in copies) and all(node in lost or node not in up for node in awaited):
-        begin = "if no node has the data any more, restore a backup into the data folder of one node, and begin again"
+        begin = (
+            "if no node has the data any more, restore a backup into the data directory of one node, and begin again"
+        )
         if found.spec.type == DATABASE_TYPE:
             steps.append(f"if no node has the data any more, restore them: quorate postgresql restore {group.name!r}")
             begin = "or begin again with an empty database"

@@ -19,15 +19,15 @@ PROBLEMS: Final[Messages] = {
         remedy="give the path of a complete backup",
     ),
     "backup_folder_missing": Message(
-        "{folder} is not a folder (267)",
-        cause="Quorate writes a backup only into a folder that exists, and checks this before it reads the cluster "
+        "{folder} is not a directory (267)",
+        cause="Quorate writes a backup only into a directory that exists, and checks this before it reads the cluster "
         "database.",
-        remedy="create the folder, or give the path of another one",
+        remedy="create the directory, or give the path of another one",
     ),
     "backup_folder_read_only": Message(
-        "you cannot write to folder {folder}",
-        cause="The user who runs the command has no write access to the folder.",
-        remedy="choose a folder that you can write to",
+        "you cannot write to directory {folder}",
+        cause="The user who runs the command has no write access to the directory.",
+        remedy="choose a directory that you can write to",
     ),
     "backup_incomplete": Message(
         "{kind} {name} is missing in the backup",
@@ -53,12 +53,12 @@ PROBLEMS: Final[Messages] = {
     "backup_not_written": Message(
         "backup {file} cannot be written: {problem}",
         cause="The disk may be full or read-only. No incomplete file remains, and existing files were not changed.",
-        remedy="free disk space, or write the backup to another folder",
+        remedy="free disk space, or write the backup to another directory",
     ),
     "backup_target_unfit": Message(
-        "{target} is neither a folder nor a file",
+        "{target} is neither a directory nor a file",
         cause="A backup cannot be written to a device, a pipe or a socket.",
-        remedy="write the backup to a folder or to a file",
+        remedy="write the backup to a directory or to a file",
     ),
     "backup_too_large": Message(
         "the backup has {objects} objects, but at most {most} can be restored",

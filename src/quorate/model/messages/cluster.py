@@ -98,7 +98,7 @@ PROBLEMS: Final[Messages] = {
     "fence_agent_form": Message(
         "{agent} is not a valid name of a fence agent",
         cause="Fence agents are programs of the package fence-agents. Their names begin with fence_.",
-        remedy="give the name of the program without its folder, for example fence_ipmilan",
+        remedy="give the name of the program without its directory, for example fence_ipmilan",
     ),
     "fence_agent_no_proof": Message(
         "{agent} can report success while the node still runs",

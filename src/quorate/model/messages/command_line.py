@@ -35,7 +35,7 @@ PROBLEMS: Final[Messages] = {
     "backup_action_form": Message(
         "the command needs exactly one of the options --to and --check",
         cause="The command either writes a backup or checks one.",
-        remedy="give either --to FOLDER|FILE or --check FILE",
+        remedy="give either --to DIRECTORY|FILE or --check FILE",
     ),
     "certificate_action_form": Message(
         "the command needs either two files or the option --automatic",
@@ -229,7 +229,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "support_target_unfit": Message(
         "{path} cannot be written as a new file",
-        cause="The file exists already, its folder is missing, or this user may not write there.",
-        remedy="name a new file in a folder to which you may write: --to FILE",
+        cause="The file exists already, its directory is missing, or this user may not write there.",
+        remedy="name a new file in a directory to which you may write: --to FILE",
     ),
 }

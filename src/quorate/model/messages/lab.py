@@ -25,8 +25,8 @@ PROBLEMS: Final[Messages] = {
         remedy="run it with sudo on a Linux host or VM. To see a failover here, run: ./demo",
     ),
     "folder_is_no_lab": Message(
-        "folder {folder} is not a lab, because it has no file {file}; nothing was deleted",
-        cause="The command deletes only folders that a lab has created.",
+        "directory {folder} is not a lab, because it has no file {file}; nothing was deleted",
+        cause="The command deletes only directories that a lab has created.",
         remedy="check the name of the lab and the variable QUORATE_LAB",
     ),
     "lab_busy": Message(
@@ -46,19 +46,19 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_exists": Message(
         "there is already a lab in {folder}",
-        cause="Each lab has its own folder.",
+        cause="Each lab has its own directory.",
         remedy="delete the lab first: quorate lab down --name {lab!q}. Or choose another name with --name",
     ),
     "lab_folder_hidden": Message(
-        "folder {folder} cannot be used for a lab",
-        cause="Each machine of a lab has its own version of some system folders, and would not see the folder of the "
-        "lab there.",
-        remedy="set QUORATE_LAB to a folder outside of {hidden}",
+        "directory {folder} cannot be used for a lab",
+        cause="Each machine of a lab has its own version of some system directories, and would not see the directory "
+        "of the lab there.",
+        remedy="set QUORATE_LAB to a directory outside of {hidden}",
     ),
     "lab_folder_in_use": Message(
-        "folder {folder} exists already, and it is not a lab",
-        cause="A lab is created only in a new folder, because the whole folder is deleted with the lab.",
-        remedy="set QUORATE_LAB to a folder that does not exist",
+        "directory {folder} exists already, and it is not a lab",
+        cause="A lab is created only in a new directory, because the whole directory is deleted with the lab.",
+        remedy="set QUORATE_LAB to a directory that does not exist",
     ),
     "lab_image_failed": Message(
         "the image for virtual machines cannot be made: {problem}",
@@ -77,7 +77,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_name_form": Message(
         "{name} is not a valid name for a lab",
-        cause="The name becomes a part of the names of folders and control groups.",
+        cause="The name becomes a part of the names of directories and control groups.",
         remedy="use at most 20 characters (a-z, 0-9 and -), and begin with a letter",
     ),
     "lab_not_deleted": Message(
@@ -86,10 +86,10 @@ PROBLEMS: Final[Messages] = {
         remedy="wait 10 s, then run the same command again",
     ),
     "lab_of_other_user": Message(
-        "folder {folder} belongs to another user, or another user can replace it",
-        cause="The commands for a lab run programs in the processes that this folder names. Another user could run "
+        "directory {folder} belongs to another user, or another user can replace it",
+        cause="The commands for a lab run programs in the processes that this directory names. Another user could run "
         "programs with your rights.",
-        remedy="use the lab as the user who created it; if nobody needs the folder, delete it as root",
+        remedy="use the lab as the user who created it; if nobody needs the directory, delete it as root",
     ),
     "check_client_failed": Message(
         "the command of {option:--write} does not work: {problem}",
@@ -98,7 +98,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_program_failed": Message(
         "{command} failed: {problem}",
-        cause="The lab uses the programs ip, nft and mount to build its networks and folders.",
+        cause="The lab uses the programs ip, nft and mount to build its networks and directories.",
         remedy="check that the packages iproute2 and nftables are installed, and that the kernel supports the command",
     ),
     "lab_silent": Message(
@@ -123,7 +123,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_without_namespaces": Message(
         "a lab without namespaces has no {missing}",
-        cause="Without namespaces, all nodes share the networks and folders of this computer.",
+        cause="Without namespaces, all nodes share the networks and directories of this computer.",
         remedy="create the lab as root, on a host or in a privileged container: quorate lab up",
     ),
     "lab_needs_client": Message(
@@ -132,8 +132,8 @@ PROBLEMS: Final[Messages] = {
         remedy="disconnect the client instead: quorate lab cut client others",
     ),
     "lab_without_shared_folder": Message(
-        "a lab with virtual machines has no shared folder",
-        cause="Each virtual machine has its own kernel, so the locks of a shared folder would not reach the others.",
+        "a lab with virtual machines has no shared directory",
+        cause="Each virtual machine has its own kernel, so the locks of a shared directory would not reach the others.",
         remedy="leave out --quorum, and let one of the machines offer storage with NFS or iSCSI",
     ),
     "lab_without_virtual_machines": Message(

@@ -137,7 +137,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "member_rebuilt": Message(
         "the etcd member of {node!n} is being rebuilt",
-        cause="The member gets a copy of all data from the other members. The old data are kept in a renamed folder.",
+        cause="The member gets a copy of all data from the other members. The old data are kept in a renamed "
+        "directory.",
         remedy="wait; the member votes again when it has all data",
     ),
     "member_serves": Message(
@@ -325,7 +326,7 @@ PROBLEMS: Final[Messages] = {
         cause="The cluster was started without this node, from older data. The newest changes exist only on the "
         "disk of this node.",
         remedy="first run `quorate status` on {node!n}: it names a copy of the data that only this node has; "
-        "then rebuild the member (the old folder is kept): quorate node rebuild-member {node!q}",
+        "then rebuild the member (the old directory is kept): quorate node rebuild-member {node!q}",
     ),
     "store_member_fails": Message(
         "the etcd member of {node!n} does not work: {why}",

@@ -24,7 +24,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "etcd_missing": Message(
         "no etcd binary was found",
-        cause="Quorate stores the data of the cluster in etcd. It searches its own package and the folders in PATH.",
+        cause="Quorate stores the data of the cluster in etcd. It searches its own package and the directories in "
+        "PATH.",
         remedy="install etcd, or set QUORATE_ETCD to the path of an etcd binary",
     ),
     "etcd_not_executable": Message(
@@ -35,8 +36,8 @@ PROBLEMS: Final[Messages] = {
     "node_file_unsafe": Message(
         "root must not use {file}, because {reason}",
         cause="Whoever can change etcd, the settings or the state of a node can become root on every node.",
-        remedy="check that nobody has changed the file. Then let only root change it and the folders above it: chown "
-        "root: PATH; chmod go-w PATH",
+        remedy="check that nobody has changed the file. Then let only root change it and the directories above it: "
+        "chown root: PATH; chmod go-w PATH",
     ),
     "etcd_release_refused": Message(
         "this etcd must not be used: {reason}",
@@ -67,7 +68,7 @@ PROBLEMS: Final[Messages] = {
         "the web console does not start on {node!n}",
         cause="The console never runs as root. If Quorate was installed without the Debian package, the user of the "
         "console may be unable to read its code.",
-        remedy="read {log} there. After 'Permission denied' or a missing module, let all users read the folder in "
+        remedy="read {log} there. After 'Permission denied' or a missing module, let all users read the directory in "
         "which Quorate is installed (chmod -R a+rX). Or set console_port = 0 in node.toml",
     ),
     "node_waits_for_links": Message(
@@ -86,7 +87,7 @@ PROBLEMS: Final[Messages] = {
         "the etcd member of the quorum resource has damaged data",
         cause="The cluster database accepts no changes while a member has damaged data. The quorum resource cannot "
         "rebuild its member, so it needs a new one.",
-        remedy="rename the folder of the quorum storage, or stop quorate-witness on the witness host. Changes are "
+        remedy="rename the directory of the quorum storage, or stop quorate-witness on the witness host. Changes are "
         "possible again within two minutes. Then remove the vote: quorate quorum set node_majority --wait. "
         "Then set the quorum resource again (docs/explanation/quorum.md)",
     ),

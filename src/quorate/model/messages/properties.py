@@ -15,8 +15,8 @@ PROBLEMS: Final[Messages] = {
     "backup_failing": Message(
         "the last scheduled backup failed on {node!n} at {at}: {reason} (failures in a row: {failures})",
         cause="The coordinator writes scheduled backups. It tries again after at most 5 minutes.",
-        remedy="{steps:let the backup folder exist on every node, with enough free space}. Or choose another folder: "
-        "quorate cluster set backup_folder=FOLDER. The next backup is made after at most 5 minutes",
+        remedy="{steps:let the backup directory exist on every node, with enough free space}. Or choose another "
+        "directory: quorate cluster set backup_folder=DIRECTORY. The next backup is made after at most 5 minutes",
     ),
     "backup_overdue": Message(
         "the last recorded backup of the schedule is from {at}, but the interval is {interval} min",
@@ -26,9 +26,9 @@ PROBLEMS: Final[Messages] = {
         "the other reported problems. Or make a backup now: quorate cluster backup --to {folder!q}",
     ),
     "backup_without_folder": Message(
-        "scheduled backups need a folder, but backup_folder is not set",
+        "scheduled backups need a directory, but backup_folder is not set",
         cause="`backup_interval_min` starts scheduled backups, and `backup_folder` says where they are written.",
-        remedy="also set backup_folder to a folder that exists on every node",
+        remedy="also set backup_folder to a directory that exists on every node",
     ),
     "command_needs_shell": Message(
         "{word} in property {property} needs a shell, but the command runs without one",
@@ -101,7 +101,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "light_address_relative": Message(
         "{path} is not an absolute path",
-        cause="The light witness is a folder on a share. Every node must find it under the same path.",
+        cause="The light witness is a directory on a share. Every node must find it under the same path.",
         remedy="give an absolute path, which must be the same on every node",
     ),
     "light_address_secret": Message(

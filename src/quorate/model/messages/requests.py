@@ -119,10 +119,10 @@ PROBLEMS: Final[Messages] = {
         remedy="add the field {field} to the request",
     ),
     "folder_unusable": Message(
-        "folder {folder} cannot be created: {problem}",
-        cause="The command writes a certificate and its key only into a new folder. Another user could have prepared "
-        "an existing folder to get the key.",
-        remedy="choose another folder with --folder, or rename the existing one",
+        "directory {folder} cannot be created: {problem}",
+        cause="The command writes a certificate and its key only into a new directory. Another user could have "
+        "prepared an existing directory to get the key.",
+        remedy="choose another directory with --folder, or rename the existing one",
     ),
     "foreign_page": Message(
         "a browser sent this request for a page of another site ({sites})",

@@ -21,7 +21,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "checkpoint_exists": Message(
         "resource {resource} already has the checkpoint {path}",
-        cause="A file or folder can be a checkpoint of the same resource only once.",
+        cause="A file or directory can be a checkpoint of the same resource only once.",
         remedy="to change the encryption of the checkpoint, remove the checkpoint first and add it again",
     ),
     "checkpoint_not_saved": Message(
@@ -38,13 +38,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "checkpoint_of_system": Message(
         "{path} belongs to the operating system: a checkpoint would overwrite files of other programs",
-        cause="A checkpoint replaces the whole file or folder on the next node before the resource comes online.",
+        cause="A checkpoint replaces the whole file or directory on the next node before the resource comes online.",
         remedy="choose files that only the resource uses",
     ),
     "checkpoint_overlaps": Message(
         "the checkpoints {path} and {other} contain the same files",
         cause="The files would be saved and restored twice, perhaps with different content.",
-        remedy="use only the outer folder as a checkpoint",
+        remedy="use only the outer directory as a checkpoint",
     ),
     "checkpoint_path": Message(
         "{path} is not a simple absolute path",
@@ -64,7 +64,7 @@ PROBLEMS: Final[Messages] = {
     "checkpoints_too_many": Message(
         "a resource can have at most {most} checkpoints",
         cause="All checkpoints are stored in the cluster database, which must stay small.",
-        remedy="add a whole folder instead of its single files",
+        remedy="add a whole directory instead of its single files",
     ),
     "default_useless": Message(
         "property {property} is required, so its default is never used",
@@ -79,7 +79,7 @@ PROBLEMS: Final[Messages] = {
     "data_folder_in_use": Message(
         "resource {resource} already keeps its data in {folder}",
         cause="Each of the two resources has a replica on the same nodes, so they would use the same files.",
-        remedy="choose another folder: {property}=FOLDER",
+        remedy="choose another directory: {property}=DIRECTORY",
         status=409,
     ),
     "database_port_in_use": Message(
@@ -192,13 +192,13 @@ PROBLEMS: Final[Messages] = {
         "on this node, {reason}",
         cause="Root uses no path that an ordinary user can change, because this user could become root. Other nodes "
         "may differ, so the setting is accepted.",
-        remedy="correct the path or its folders on every node (docs/reference/paths.md)",
+        remedy="correct the path or its directories on every node (docs/reference/paths.md)",
     ),
     "path_unsafe_on_nodes": Message(
         "{finding:RESULT}",
-        cause="An ordinary user can change a file or folder that root uses for the resource, and could become root. "
-        "The command is carried out anyway, because you can correct the folders before the resource starts.",
-        remedy="to see who can change each folder, run on such a node: namei -l PATH (docs/reference/paths.md)",
+        cause="An ordinary user can change a file or directory that root uses for the resource, and could become root. "
+        "The command is carried out anyway, because you can correct the directories before the resource starts.",
+        remedy="to see who can change each directory, run on such a node: namei -l PATH (docs/reference/paths.md)",
     ),
     "path_use_missing": Message(
         "property {property} is a path, but has no path_use",

@@ -31,9 +31,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "certificate_not_renewed": Message(
         "the certificate in {folder} cannot be renewed: {problem}",
-        cause="The key that signs the new certificate is in the same folder. A file in the folder is missing or "
+        cause="The key that signs the new certificate is in the same directory. A file in the directory is missing or "
         "damaged, or the disk is not writable.",
-        remedy="restore this folder from a backup of this node; nothing was changed",
+        remedy="restore this directory from a backup of this node; nothing was changed",
     ),
     "cleanup_not_confirmed": Message(
         "this machine is {node!n} of cluster {cluster}; after the cleanup it belongs to no cluster",
@@ -138,7 +138,7 @@ PROBLEMS: Final[Messages] = {
         remedy="restore the files of this node from a backup; nothing was changed or deleted",
     ),
     "node_partly_installed": Message(
-        "folder {folder} cannot be used: {problem}; this machine is only partly set up",
+        "directory {folder} cannot be used: {problem}; this machine is only partly set up",
         cause="The disk failed when the last file was written, and the change could not be undone.",
         remedy="check that the disk is writable; then run quorate node cleanup --yes, and run this command again",
     ),
@@ -214,19 +214,19 @@ PROBLEMS: Final[Messages] = {
         remedy="run this command as root, and check that the path is a file",
     ),
     "state_folder_in_use": Message(
-        "folder {folder} is not empty: {names}",
-        cause="The files in the folder may belong to a former node, so a new node does not overwrite them.",
-        remedy="if you do not need the files, move them to another folder; Quorate never deletes anything from "
-        "this folder",
+        "directory {folder} is not empty: {names}",
+        cause="The files in the directory may belong to a former node, so a new node does not overwrite them.",
+        remedy="if you do not need the files, move them to another directory; Quorate never deletes anything from "
+        "this directory",
     ),
     "state_folder_not_renamed": Message(
-        "folder {folder} cannot be renamed: {problem}",
-        cause="A cleanup deletes nothing, but renames the folder with the files of the node.",
+        "directory {folder} cannot be renamed: {problem}",
+        cause="A cleanup deletes nothing, but renames the directory with the files of the node.",
         remedy="run this command as root, and check that the disk is writable",
     ),
     "state_folder_unusable": Message(
-        "folder {folder} cannot be used: {problem}",
-        cause="Quorate writes the files of a node into this folder.",
+        "directory {folder} cannot be used: {problem}",
+        cause="Quorate writes the files of a node into this directory.",
         remedy="run this command as root, and check that the disk is writable; nothing was changed",
     ),
     "token_form": Message(

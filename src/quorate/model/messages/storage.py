@@ -1,4 +1,4 @@
-"""Messages about disks, folders and objects that hold the quorum resource."""
+"""Messages about disks, directories and objects that hold the quorum resource."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "light_credentials_not_a_file": Message(
         "{file} is not a file",
-        cause="The credentials cannot be in a folder, a pipe or a device.",
+        cause="The credentials cannot be in a directory, a pipe or a device.",
         remedy="put a normal file with the credentials at this path",
     ),
     "light_credentials_not_a_table": Message(
@@ -102,15 +102,15 @@ PROBLEMS: Final[Messages] = {
         remedy="check that the user of the node can read the credentials file",
     ),
     "quorum_directory_missing": Message(
-        "{path} is not a folder",
-        cause="If Quorate created the folder itself, a node could use its own disk while the shared storage "
+        "{path} is not a directory",
+        cause="If Quorate created the directory itself, a node could use its own disk while the shared storage "
         "is not mounted.",
-        remedy="create the folder, or mount the storage first",
+        remedy="create the directory, or mount the storage first",
     ),
     "quorum_directory_unsafe": Message(
         "{path} is not safe as quorum storage: {reason}",
-        cause="The folder gets a copy of the cluster database. Whoever can change this copy controls the cluster.",
-        remedy="use a folder that only root can change, also in the folders above it",
+        cause="The directory gets a copy of the cluster database. Whoever can change this copy controls the cluster.",
+        remedy="use a directory that only root can change, also in the directories above it",
     ),
     "quorum_disk_in_use": Message(
         "{problem}",
@@ -125,7 +125,7 @@ PROBLEMS: Final[Messages] = {
     "quorum_disk_not_whole": Message(
         "{problem}",
         cause="A reservation covers a whole disk, with all its partitions and paths.",
-        remedy="use a whole disk, a folder, or a witness host",
+        remedy="use a whole disk, a directory, or a witness host",
     ),
     "quorum_disk_reserved": Message(
         "another system has reserved the quorum disk, with the key {key}",
@@ -140,7 +140,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "quorum_member_missing": Message(
         "the data of the quorum resource are missing on {path}, or incomplete, so it cannot vote",
-        cause="The node controls the quorum storage, but the folder of the etcd member is not there, or "
+        cause="The node controls the quorum storage, but the directory of the etcd member is not there, or "
         "it was copied while the member ran. A member that has voted never starts again without all its data.",
         remedy="start all nodes. If they have a majority, the cluster creates the data again. If a node is lost for "
         "good: quorate cluster start --force-quorum",
@@ -186,8 +186,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "quorum_storage_not_writable": Message(
         "this node cannot use {path}: {problem}",
-        cause="The node tried to create a file in the folder, but did not succeed.",
-        remedy="give this node write access to the folder",
+        cause="The node tried to create a file in the directory, but did not succeed.",
+        remedy="give this node write access to the directory",
     ),
     "quorum_storage_older": Message(
         "the quorum storage has an older copy of the data ({found}) than this node has seen before ({seen})",
@@ -203,12 +203,12 @@ PROBLEMS: Final[Messages] = {
     "quorum_storage_without_reservations": Message(
         "the device does not support persistent reservations: {problem}",
         cause="A reservation makes the device refuse the writes of a node that has lost control of the storage.",
-        remedy="use a shared device with SCSI-3 persistent reservations, a folder, or a witness host",
+        remedy="use a shared device with SCSI-3 persistent reservations, a directory, or a witness host",
     ),
     "witness_share_missing": Message(
-        "{share} is not a folder",
-        cause="If Quorate created the folder itself, a node could use its own disk while the share is not mounted.",
-        remedy="create the folder, or mount the share first",
+        "{share} is not a directory",
+        cause="If Quorate created the directory itself, a node could use its own disk while the share is not mounted.",
+        remedy="create the directory, or mount the share first",
     ),
     "witness_share_unfit": Message(
         "{share} lets two writers create the same version of the record",
@@ -217,7 +217,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "witness_share_unusable": Message(
         "this node cannot use the share: {problem}",
-        cause="The node tests the share: it creates some folders and removes them.",
+        cause="The node tests the share: it creates some directories and removes them.",
         remedy="check that the share is mounted, and that this node can write to it",
     ),
     "witness_store_cannot_remove": Message(

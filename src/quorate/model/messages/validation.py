@@ -46,8 +46,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "validation_folder_not_shared": Message(
         "{machine} does not see the files that another machine creates in {path}",
-        cause="The folder is not the same one on both machines, or it is not mounted on one of them.",
-        remedy="mount the same shared folder at {path} on all machines: findmnt --target {path}",
+        cause="The directory is not the same one on both machines, or it is not mounted on one of them.",
+        remedy="mount the same shared directory at {path} on all machines: findmnt --target {path}",
     ),
     "validation_host_name_twice": Message(
         "several machines have the host name {host_name}: {machines}",
@@ -64,8 +64,8 @@ PROBLEMS: Final[Messages] = {
     "validation_lock_not_shared": Message(
         "{machine} gets a lock in {path} although another machine holds it",
         cause="Each machine keeps its locks for itself, for example with the mount option nolock or local_lock. As a "
-        "quorum storage, this folder would let two halves of a cluster work at the same time.",
-        remedy="mount the folder without the options nolock and local_lock: findmnt --target {path}",
+        "quorum storage, this directory would let two halves of a cluster work at the same time.",
+        remedy="mount the directory without the options nolock and local_lock: findmnt --target {path}",
     ),
     "validation_machine_id_twice": Message(
         "these machines have the same machine id: {machines}",
@@ -185,7 +185,7 @@ PROBLEMS: Final[Messages] = {
     "validation_storage_not_checked": Message(
         "{machine} has not checked {path}",
         cause="Each machine checks only the paths that were given there, and a node of a cluster checks none. So it is "
-        "not known if all machines see the same folder or disk.",
+        "not known if all machines see the same directory or disk.",
         remedy="give `--storage {path}` on each machine, or copy the whole command that --wait-for prints",
     ),
     "validation_strict_source_check": Message(

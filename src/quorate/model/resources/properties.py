@@ -228,10 +228,11 @@ _FORM_WORDS: Final = {
     PropertyForm.NETWORK: "an address or a network, such as 192.0.2.7 or 192.0.2.0/24",
     PropertyForm.PLAIN_PATH: "an absolute path without .. (letters, digits, blanks and . _ - + @ = ,)",
     PropertyForm.SHARE_NAME: "a word of at most 63 characters, but not global, homes or printers",
-    PropertyForm.FILE_SYSTEM_SOURCE: "the absolute path of a device, UUID=…, LABEL=…, SERVER:/FOLDER or //SERVER/SHARE",
+    PropertyForm.FILE_SYSTEM_SOURCE: "the absolute path of a device, UUID=…, LABEL=…, SERVER:/DIRECTORY or "
+    "//SERVER/SHARE",
     PropertyForm.WORD: "a word of at most 63 characters (letters, digits and . _ -)",
     PropertyForm.QUANTITY: "text of the form NAME=NUMBER (a whole number with at most 15 digits)",
-    PropertyForm.VOLUME: "/FOLDER:/FOLDER_IN_CONTAINER or NAME:/FOLDER_IN_CONTAINER, with options such as :ro",
+    PropertyForm.VOLUME: "/DIRECTORY:/DIRECTORY_IN_CONTAINER or NAME:/DIRECTORY_IN_CONTAINER, with options such as :ro",
     PropertyForm.BASE64: "text in base64",
 }
 

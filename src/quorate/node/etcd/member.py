@@ -119,13 +119,13 @@ def archive_folder(data_dir: Path, never_voted: Path) -> str:
     if never_voted.exists():
         shutil.rmtree(data_dir)
         never_voted.unlink()
-        return "the folder of the removed etcd member was deleted, because the member never had a vote"
+        return "the directory of the removed etcd member was deleted, because the member never had a vote"
     former_folders = archived_folders(data_dir)
     archived = data_dir.with_name(f"{data_dir.name}.retired-{_number(former_folders[-1]) + 1 if former_folders else 1}")
     data_dir.rename(archived)
     for old in [*former_folders, archived][:-ARCHIVED_KEPT]:
         shutil.rmtree(old)
-    return f"the folder of the removed etcd member was renamed to {archived}"
+    return f"the directory of the removed etcd member was renamed to {archived}"
 
 
 class LocalMember:

@@ -102,7 +102,7 @@ class OwnEviction:
             detail=f"{evicted} by {by}",
             code="node_evicted",
             where=str(context.file_paths.state),
-            remedy="the state folder of this machine was renamed and kept; to let the machine join again: quorate "
+            remedy="the state directory of this machine was renamed and kept; to let the machine join again: quorate "
             "token create on a node of the cluster, then quorate node join here",
         )
         self._run_loop.end(stop_node=True, archive_state=f"node-{record.node}")

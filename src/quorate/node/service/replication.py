@@ -111,7 +111,7 @@ class Replication:
                 detail="the cluster database holds nothing of this cluster, which has had one; nothing is written",
                 code="store_foreign_or_emptied",
                 where=str(file_paths.store),
-                remedy="restore the etcd data folder of this node",
+                remedy="restore the etcd data directory of this node",
             )
             await asyncio.sleep(FOREIGN_PAUSE_S)
             return

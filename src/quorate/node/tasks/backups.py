@@ -47,7 +47,7 @@ class BackupTask:
         self._view = context.view
         self._store = context.store
         self._take = take
-        self._disk = DiskWork("the folder of scheduled backups", DISK_LIMIT_S)
+        self._disk = DiskWork("the directory of scheduled backups", DISK_LIMIT_S)
         self._last: tuple[Known[BackupStatus] | None, BackupStatus] | None = None
         """The result of the last backup of this node, and the record in the database that this result replaces."""
 

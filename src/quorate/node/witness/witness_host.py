@@ -210,7 +210,9 @@ class WitnessedCluster:
             self._log_once(f"the age of the data on this disk is not known: {problem}")
             return True
         if own is None:  # the witness host stopped while it created the member, or the log was deleted
-            self._log_once(f"etcd member {member:x} has a folder without a log; this witness host needs a new member")
+            self._log_once(
+                f"etcd member {member:x} has a directory without a log; this witness host needs a new member"
+            )
             return False
         if await in_thread(has_wrong_log, self._folder.data(member), f"{member:x}"):
             self._log_once(f"the data of member {member:x} do not fit its log; this witness host needs a new member")

@@ -95,7 +95,7 @@ class Copies:
             end = await self._server.run(*shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *folders))
             if end.exit_code != 0:
                 user = self._server.settings.user
-                raise ResourceFailed(f"a tablespace needs an empty folder that belongs to {user} ({end.text})")
+                raise ResourceFailed(f"a tablespace needs an empty directory that belongs to {user} ({end.text})")
 
     async def _ask(
         self, primary: Replica, *statements: str, limit_s: float, settings: Settings | None = None

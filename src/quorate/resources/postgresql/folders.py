@@ -162,17 +162,19 @@ class Folders:
             if not has_note and _entries(folder):
                 if not data_version(settings):
                     raise CannotComeOnlineHere(
-                        f"{folder} has files that are no database; set data_folder to an empty folder"
+                        f"{folder} has files that are no database; set data_folder to an empty directory"
                     )
                 if _note(settings).exists():
                     raise CannotComeOnlineHere(
                         f"a former resource did not finish its copy in {folder}; if you have put a whole database "
-                        f"there since, rename the file {_note(settings)}; otherwise rename the folder"
+                        f"there since, rename the file {_note(settings)}; otherwise rename the directory"
                     )
             own = {*(_read_note(settings)[1:] if has_note else ()), *_linked_folders(settings)}
             for place in (*filter(None, [settings.wal_folder]), *tablespaces):
                 if _entries(Path(place)) and os.path.realpath(place) not in own:
-                    raise CannotComeOnlineHere(f"the database needs {place}, which has other files; rename this folder")
+                    raise CannotComeOnlineHere(
+                        f"the database needs {place}, which has other files; rename this directory"
+                    )
                 own.add(os.path.realpath(place))
             return tuple(sorted(own))
 

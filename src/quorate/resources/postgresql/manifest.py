@@ -36,7 +36,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.ROOT_OPENS,
             default=DATA_FOLDER,
-            words="folder with the data, on a disk of each node; existing data of PostgreSQL 15 to 18 are used; "
+            words="directory with the data, on a disk of each node; existing data of PostgreSQL 15 to 18 are used; "
             "a change moves no data, so take the group offline and move them on every node",
         ),
         PropertyDefinition(
@@ -45,7 +45,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.USER_ONLY,
             default="",
-            words="folder with the programs of PostgreSQL; by default, the version that the data need, or the "
+            words="directory with the programs of PostgreSQL; by default, the version that the data need, or the "
             "newest one if there are no data yet",
             takes_effect=_AT_ONCE,
         ),
@@ -56,8 +56,8 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.ROOT_OPENS,
             default="",
-            words="folder for the write-ahead log, if it should be on another disk than the data; a replica uses a "
-            "changed folder when it next gets a full copy",
+            words="directory for the write-ahead log, if it should be on another disk than the data; a replica uses a "
+            "changed directory when it next gets a full copy",
             takes_effect=_AT_ONCE,
         ),
         PropertyDefinition(

@@ -40,7 +40,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.USER_ONLY,
             default="/var/lib/redis/quorate",
-            words="folder with the data, on a disk of each node; the user must be able to create it; "
+            words="directory with the data, on a disk of each node; the user must be able to create it; "
             "a change moves no data, so take the group offline and move them on every node",
         ),
         PropertyDefinition(

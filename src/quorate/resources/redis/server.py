@@ -159,7 +159,7 @@ class Server:
             folder = self.settings.data_folder
             raise CannotComeOnlineHere(
                 f"{folder} has files, but no append-only file of Redis; to use a dump.rdb, start its former server, "
-                "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty folder"
+                "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty directory"
             )
         if end.exit_code not in {0, NOT_SECURED}:
             raise ResourceFailed(f"Redis was not started: {end.text}")

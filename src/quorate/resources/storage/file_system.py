@@ -51,7 +51,7 @@ MANIFEST: Final = Manifest(
             exclusive=True,
             example="device=/dev/disk/by-id/wwn-0x5000c500a1b2c3d4",
             words="block device, by a name that is the same on every node: below /dev/disk/by-id, UUID=… or LABEL=…; "
-            "or the source of a network file system: SERVER:/FOLDER or //SERVER/SHARE",
+            "or the source of a network file system: SERVER:/DIRECTORY or //SERVER/SHARE",
         ),
         PropertyDefinition(
             name="mount_point",
@@ -61,7 +61,7 @@ MANIFEST: Final = Manifest(
             required=True,
             holds_data=True,
             example="mount_point=/srv/data",
-            words="folder where the file system is mounted; it is created if it is missing",
+            words="directory where the file system is mounted; it is created if it is missing",
         ),
         PropertyDefinition(
             name="file_system",
@@ -221,7 +221,7 @@ class FileSystem(ResourceType):
 def _mount_point_fault(folder: Path) -> str:
     """Return why a file system should not be mounted on a folder. A missing folder is created before the mount."""
     if folder == Path("/"):
-        return "it is the root folder of the node; choose a folder such as /srv/data"
+        return "it is the root directory of the node; choose a directory such as /srv/data"
     if is_in_fstab(str(folder)):
         return "it is in /etc/fstab, so two nodes could mount it at once and destroy the data; remove that line"
     try:

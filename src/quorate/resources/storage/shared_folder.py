@@ -60,7 +60,7 @@ FOLDER: Final = PropertyDefinition(
     required=True,
     same_on_all_nodes=True,
     example="folder=/srv/data/files",
-    words="folder that clients can use; it must be below the mount point of its disk",
+    words="directory that clients can use; it must be below the mount point of its disk",
 )
 READ_ONLY: Final = PropertyDefinition(
     name="read_only", kind=PropertyKind.BOOLEAN, default=False, words="true if clients can only read"
@@ -237,19 +237,20 @@ class SharedFolder(SandboxedService):
             folder.mkdir(exist_ok=True)
         if not folder.is_dir():
             raise CannotComeOnlineHere(
-                f"there is no folder {folder}; create it on a File System that this resource depends on"
+                f"there is no directory {folder}; create it on a File System that this resource depends on"
             )
         if folder.resolve() != folder:
             raise CannotComeOnlineHere(f"{folder} is a link; set folder={folder.resolve()}")
         top = mount_of(folder).point
         if top == Path("/"):
             raise CannotComeOnlineHere(
-                f"{folder} is on the machine's own disk, which other nodes do not have; share a folder of a File "
+                f"{folder} is on the machine's own disk, which other nodes do not have; share a directory of a File "
                 "System in this group, and let this resource depend on it"
             )
         if top == folder:
             raise CannotComeOnlineHere(
-                f"{folder} is the mount point of the disk, where the server keeps its own data; share a folder below it"
+                f"{folder} is the mount point of the disk, where the server keeps its own data; share a directory "
+                "below it"
             )
         state = top / STATE_FOLDER / self.context.resource_id
         with locate_file(str(state / CONFIGURATION), follow=False, make_folders=True) as location:

@@ -71,7 +71,7 @@ class OtherData:
 
         def work() -> FoundData:
             if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
-                raise ResourceFailed(f"{named} is not beside the data folder; give it a name such as {data}.new")
+                raise ResourceFailed(f"{named} is not beside the data directory; give it a name such as {data}.new")
             there = replace(settings, data_folder=str(named))
             if not (version := data_version(there)) or not (named / "global/pg_control").exists():
                 raise ResourceFailed(f"{named} has no database")
@@ -134,7 +134,7 @@ def require_renamable(*folders: Path) -> None:
         if not folder.is_symlink() and mount_of(folder).point == folder.resolve():
             raise ResourceFailed(
                 f"{folder} is a mount point, which cannot be renamed; restore with --folder-only, stop the group, put "
-                "the files into the data folder yourself, and run `quorate replica adopt`"
+                "the files into the data directory yourself, and run `quorate replica adopt`"
             )
 
 

@@ -60,7 +60,10 @@ class Restores:
         choice = await choose(self._repository, record, request)
         backup = choice.backup
         await self._recovery(settings, backup)
-        own, other = "stop the group and rename this folder", "a node without the original, which uses this folder"
+        own, other = (
+            "stop the group and rename this directory",
+            "a node without the original, which uses this directory",
+        )
         await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup, own))
         for folder in request.other_folders if choice.is_copy else ():  # the original may have a replica here
             if await self._other.on_disk(partial(identity_in, folder)) == backup.database.data:
