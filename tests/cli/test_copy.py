@@ -84,4 +84,4 @@ def test_show_copy_refuses_a_copy_with_an_invalid_time(tmp_path: Path) -> None:
     for at in ("soon", "2026-01-01"):
         changed = write_archive(replace(backup.manifest, at=at), entry_lines(backup.entries))
         (tmp_path / "changed").write_bytes(changed)
-        assert "the time of the copy is not valid" in run(tmp_path, "--file", str(tmp_path / "changed"), status=2)
+        assert "the time of the snapshot is not valid" in run(tmp_path, "--file", str(tmp_path / "changed"), status=2)

@@ -95,7 +95,7 @@ def test_restart_ends_at_the_first_replica_that_does_not_return(line: CommandLin
 
 def test_restart_is_refused_while_a_replica_gets_its_copy(line: CommandLine, database: ObedientDatabase) -> None:
     line.do(database.reports(3, complete=False))
-    assert "on node3 is getting a new copy" in line.run("replica", "restart", "db", status=2)
+    assert "on node3 is being resynced" in line.run("replica", "restart", "db", status=2)
     assert not database.done
 
 
@@ -113,7 +113,7 @@ def test_preview_for_one_replica_changes_nothing(line: CommandLine, database: Ob
         assert "nothing was changed" in line.run("replica", verb, "db", "--node", "node2", "--preview")
     assert not line.world.view.intent(line.world.group_id("db")).replica_requests
     assert not database.done
-    assert "on node2 would be deleted, and replaced by a new copy" in line.printed[-1]
+    assert "on node2 would be deleted, and resynced" in line.printed[-1]
 
 
 def test_restart_is_refused_while_a_replica_is_stalled(line: CommandLine, database: ObedientDatabase) -> None:
@@ -142,7 +142,7 @@ def test_failed_rebuild_and_its_repetition_say_why_the_copy_fails(
     database.copy_problem = "no room"
     for status in (1, 2):
         shown = line.run("replica", "rebuild", "db", "--node", "node3", "--wait", status=status)
-        assert "on node3 cannot get its new copy: no room" in shown
+        assert "on node3 cannot be resynced: no room" in shown
         assert "tries again by itself" in shown
         assert shown.count("error:") == 1
 

@@ -343,7 +343,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"(?:^  coordinator +|ms old, from ){N}": lambda t, n: n == min(filter(t.is_up, t.nodes()), key=t.number),
     # replicas
     r"the replica of resource \S+ on (?:node )?{N} has a problem": lambda t, n: t.times("replica fails", n),
-    r"the replica of resource \S+ on {N} is not complete|^  {N}  +incomplete$": lambda t, *ns: (
+    r"the replica of resource \S+ on {N} is not in sync|^  {N}  +incomplete$": lambda t, *ns: (
         not t.times("copied", "".join(ns))
     ),
     r"take over group {G} yet, because {Ns} must first catch up with the primary": lambda t, g, ns: (

@@ -87,7 +87,7 @@ async def test_takeover_never_creates_or_empties_a_database(tmp_path: Path) -> N
     (tmp_path / "n1/PG_VERSION").write_text(f"{VERSION}\n")
     (tmp_path / "n1.incomplete").write_text("a former resource")
     assert await replica.has_data()
-    with pytest.raises(CannotComeOnlineHere, match="did not finish its copy"):
+    with pytest.raises(CannotComeOnlineHere, match="did not finish its base backup"):
         await replica.create()
     (tmp_path / "n1.incomplete").write_text(replica.context.resource_id)
     assert not await replica.has_data()
@@ -186,7 +186,7 @@ async def test_old_lock_file_does_not_force_a_full_copy(replicas: Replicas) -> N
     await replicas.promote(2, 2)
     await ask(2, "CREATE TABLE written (id int)")
     await replicas[1].rebuild(at(2))
-    assert "full copy" not in lines_of(replicas[1])
+    assert "getting a base backup" not in lines_of(replicas[1])
 
 
 @pytest.mark.needs("postgresql")
@@ -354,7 +354,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     assert not await first.fits()
     await first.rebuild(at(newest))
     assert await first.fits()
-    assert "full copy" not in lines_of(first)
+    assert "getting a base backup" not in lines_of(first)
 
     # A planned move: the next primary has everything before the former one has ended.
     await replicas[newest].acknowledge_by(("n1", f"n{other}"), 1)

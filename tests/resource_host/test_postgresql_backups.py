@@ -91,7 +91,7 @@ async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archiv
     await stop_archiver(1, f"cd {repository}/archive/main/*/0000000100000000 && touch {unfinished}; false")
     await write(1, 1, ends_file=True)
     await write(1, 2)
-    await problem_with(replicas[1], "the archive does not take the log")
+    await problem_with(replicas[1], "the archive does not take the WAL")
     await replicas[1].terminate()
     await replicas.sealed_positions(2)
     await replicas.promote(2, 3)
@@ -249,7 +249,7 @@ async def test_replica_gets_its_copy_from_a_backup_and_else_from_the_primary(rep
     await write(1, 2)
     await replicas[2].rebuild(at(1))
     assert "restored from a backup" in lines_of(replicas[2])
-    assert "full copy" not in lines_of(replicas[2])
+    assert "getting a base backup" not in lines_of(replicas[2])
     assert (replicas.folder / "n2/pg_wal").readlink() == replicas.folder / "log"
     shutil.rmtree(next(repository.glob("backup/main/*F/pg_data/base")))
     await replicas[3].rebuild(at(1))

@@ -298,7 +298,7 @@ async def test_replica_without_progress_says_why_and_the_primary_knows_its_lag(
     (data / "away").rename(data / "standby.signal")
     await ask(1, "SET synchronous_commit = local; CREATE TABLE more AS TABLE large")
     await second.stand_by(at(1))
-    await until(lambda: "needs a new copy" in second.details().stall, first, second)
+    await until(lambda: "needs a new base backup" in second.details().stall, first, second)
     await first.offline()
     await until(lambda: "cannot reach the primary on n1" in second.details().stall, second)
 

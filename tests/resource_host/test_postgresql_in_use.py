@@ -86,7 +86,7 @@ async def test_failover_works_whatever_the_defaults_of_sessions_are(replicas: Re
     await replicas.promote(2, 2)
     await first.stand_by(at(2))
     await first.rebuild(at(2))
-    assert "full copy" not in lines_of(first)
+    assert "getting a base backup" not in lines_of(first)
     await second.offline()
     await replicas.sealed_positions(1, 2)
     await replicas.promote(1, 3, 2)

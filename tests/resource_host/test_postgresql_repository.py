@@ -289,7 +289,7 @@ async def test_unfinished_restore_is_deleted_without_the_tablespaces_of_other_da
     ("file", "words"),
     [
         ("data.incomplete", "is not complete"),
-        ("data/backup_label", "has not read its log"),
+        ("data/backup_label", "has not replayed its WAL"),
         ("data/postmaster.pid", "still runs"),
     ],
 )

@@ -96,7 +96,7 @@ async def test_repository_of_1_0_with_the_timeline_of_a_rehearsal_restores_the_o
     assert (plan.backups[0].timeline, "does not follow timeline 2" in plan.warnings[0]) == (1, True)
     await write(1, 2)
     await job(first, "archive")
-    assert "another copy of the database has archived timeline 2" in first.details().backup_problem
+    assert "another instance of the database has archived timeline 2" in first.details().backup_problem
     assert await rows_after_restore(replicas, 1, data) == "1 2\n"
 
 

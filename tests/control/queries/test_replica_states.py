@@ -88,7 +88,7 @@ async def test_what_if_says_for_which_replica_a_failover_would_wait(world: NodeI
     for node in (1, 2, 3):
         await database.reports(node, position=(1, 9), highest=(1, 9))
     await database.details(1, lags={"node2": FAR})
-    delay = "but the failover waits until node2 has applied its log (it is 200 MiB, 7 s behind)"
+    delay = "but the failover waits until node2 has replayed its WAL (it is 200 MiB, 7 s behind)"
     text = "\n".join(plain_lines(page_of(node_loss(world, "node1"))))
     assert "group db moves from node1 to node3" in text
     assert delay in text

@@ -561,7 +561,7 @@ def test_replica_that_was_away_while_commits_waited_takes_over_without_a_loss() 
     cluster.down(2)
     cluster.run()
     assert cluster.durability == (any_one_of(1, 2),)
-    assert "start node n2; or allow commits with fewer copies: quorate resource set r req" in cluster.explanation()
+    assert "start node n2; or allow commits with fewer replicas: quorate resource set r req" in cluster.explanation()
     cluster.down(1)
     cluster.up(2)
     cluster.run()
@@ -677,7 +677,7 @@ def test_forecast_says_that_a_failover_waits_for_a_member_that_is_far_behind(
     cluster.replicas[node] = replace(cluster.replicas[node], details=details)
     cluster.now += REPORT_INTERVAL_S
     cluster.run()
-    assert predicted_move(cluster) == (3, [f"the failover waits until n2 has applied its log ({words})"])
+    assert predicted_move(cluster) == (3, [f"the failover waits until n2 has replayed its WAL ({words})"])
     refused = objection(cluster.view, cluster.view.groups["g"].record, 2)
     assert refused == Reason(code="replica_behind", node=2, subject="r")
     cluster.change(synchronous_standbys=2)  # now n3 alone has every change

@@ -80,7 +80,7 @@ def test_member_whose_files_were_copied_while_it_ran_skips_no_change(nodes: tupl
             file_paths(lab, node).seen_logs.unlink(missing_ok=True)  # no node has noted the newest entries
         shutil.copytree(tmp_path / "wal", data / "member/wal", dirs_exist_ok=True)
         start(lab, 1)
-        until_status_says(lab, 1, "its data file is newer than its log")
+        until_status_says(lab, 1, "its data file is newer than its WAL")
         if len(nodes) == 1:
             force_as_told(lab, asked=1, on=1)
         start(lab, *nodes[1:])

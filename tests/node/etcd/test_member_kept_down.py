@@ -150,4 +150,4 @@ async def test_member_does_not_start_if_its_data_are_newer_than_its_log(
     write_data_file(FilePaths(tmp_path).store / "node-1", applied)
     age = member_age(tmp_path, [False], nodes)
     assert await age.may_start() == (applied == 7)
-    assert ("newer than its log" in age.problem()) == (applied == 8)
+    assert ("newer than its WAL" in age.problem()) == (applied == 8)

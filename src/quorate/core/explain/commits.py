@@ -59,7 +59,7 @@ def waiting_commits(view: ClusterView, spec: ResourceSpec) -> WaitingCommits | N
         group = shlex.quote(view.groups[spec.group].record.name)
         steps.append(f"wait for {listed(coming, 'or')} to catch up: quorate replica list {group}")
     resource = shlex.quote(view.resource_name(spec))
-    lower = f"allow commits with fewer copies: quorate resource set {resource} required_standbys={len(counting)}"
+    lower = f"allow commits with fewer replicas: quorate resource set {resource} required_standbys={len(counting)}"
     following = f"only {len(counting)}" if counting else "none"
     return WaitingCommits(
         why=f"they need {counted(spec.required_standbys, 'replica')} (required_standbys), and have {following}",

@@ -49,11 +49,11 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
         return steps + _steps_to_accept_loss(view, group, found)
     if found.positions:
         allow = f"quorate resource set {view.resource_name(found.spec)!r} never_primary_nodes="
-        return [*steps, f"or, to go on with an older copy, first let all replicas become primary: {allow}"]
+        return [*steps, f"or, to go on with older data, first let all replicas become primary: {allow}"]
     reports = view.replicas.get(found.spec.id, {})
     copies = [node for node in sorted(reports.keys() & view.nodes.keys()) if reports[node].record.complete]
     if others := [node for node in copies if node not in up and node not in awaited]:
-        steps.append(f"or start a node with a copy that may be older: {_names(view, others)}")
+        steps.append(f"or start a node with a replica that may be older: {_names(view, others)}")
     if not off and all(node in lost for node in copies) and all(node in lost or node not in up for node in awaited):
         begin = (
             "if no node has the data any more, restore a backup into the data directory of one node, and begin again"

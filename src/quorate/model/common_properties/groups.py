@@ -49,7 +49,7 @@ GROUP_PROPERTIES: Final = (
         "site whose nodes are preferred; empty: preferred site of the cluster", form=PropertyForm.WORD),
     settable("reads_from", "",
         "name of a group with replicas, from which the clients of this group read: this group runs only on nodes with "
-        "a complete replica, and beside the primary only if no other node has one", form=PropertyForm.WORD),
+        "an in-sync replica, and beside the primary only if no other node has one", form=PropertyForm.WORD),
     settable("needs_checks", "",
         "checks that the owner should pass: the group leaves a node on which one fails, if another node passes all",
         form=PropertyForm.WORD),

@@ -103,8 +103,8 @@ PROBLEMS: Final[Messages] = {
         remedy="use another backup",
     ),
     "checkpoint_not_kept": Message(
-        "the files of checkpoint {path} are missing: local copies of the cluster database do not have them",
-        cause="The restore uses a local copy, and not a backup.",
+        "the files of checkpoint {path} are missing: snapshots of the cluster database do not have them",
+        cause="The restore uses a snapshot, and not a backup.",
         remedy="copy the files yourself to the node where the resource comes online first, or restore a backup",
     ),
     "checkpoint_sealed": Message(
@@ -120,14 +120,14 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "copy_missing": Message(
-        "this machine has no local copy of the cluster database: {file} does not exist",
-        cause="A node writes its local copy of the cluster database while it runs in a cluster.",
-        remedy="show another local copy or a backup: quorate cluster show-copy --file FILE",
+        "this machine has no snapshot of the cluster database: {file} does not exist",
+        cause="A node writes its snapshot of the cluster database while it runs in a cluster.",
+        remedy="show another snapshot or a backup: quorate cluster show-copy --file FILE",
     ),
     "copy_time_damaged": Message(
-        "{file}: the time of the copy is not valid: {time}",
-        cause="Without the time, Quorate cannot say how old the copy is. The file was probably changed.",
-        remedy="use another copy",
+        "{file}: the time of the snapshot is not valid: {time}",
+        cause="Without the time, Quorate cannot say how old the snapshot is. The file was probably changed.",
+        remedy="use another snapshot",
     ),
     "deleted_since": Message(
         "{kind} {name} was deleted later ({changes})",

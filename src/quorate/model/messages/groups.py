@@ -115,7 +115,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "primary_not_running": Message(
         "the database of group {group} has no running primary",
-        cause="A replica follows the primary and gets its copy from it. The group is stopped, has failed, or moves.",
+        cause="A replica follows the primary and resyncs from it. The group is stopped, has failed, or moves.",
         remedy="see why: quorate explain group {group!q}",
     ),
     "node_without_replica": Message(
@@ -134,24 +134,25 @@ PROBLEMS: Final[Messages] = {
         remedy="{steps:start the node}",
     ),
     "replica_gets_copy": Message(
-        "the replica of group {group} on {node!n} is getting a new copy",
-        cause="The replica has no whole copy yet. It then starts with the present settings.",
-        remedy="wait until the replica is complete: quorate replica list {group!q}",
+        "the replica of group {group} on {node!n} is being resynced",
+        cause="The replica does not have all data yet. It then starts with the present settings.",
+        remedy="wait until the replica is in sync: quorate replica list {group!q}",
     ),
     "replica_copy_fails": Message(
-        "the replica of group {group} on {node!n} cannot get its new copy: {why}",
+        "the replica of group {group} on {node!n} cannot be resynced: {why}",
         cause="The last attempts to copy the data have failed. The primary is not affected.",
         remedy="correct the cause; the node tries again by itself within 5 minutes: quorate replica list {group!q}",
     ),
     "rebuild_replaces_data": Message(
-        "the data of group {group} on {node!n} would be deleted, and replaced by a new copy from the primary",
-        cause="This is the preview of a rebuild. Until the copy is complete, the group cannot fail over to this node.",
+        "the data of group {group} on {node!n} would be deleted, and resynced from the primary",
+        cause="This is the preview of a rebuild. Until the replica is in sync, the group cannot fail over to this "
+        "node.",
     ),
     "rebuild_of_last_replica": Message(
-        "group {group} has no working replica besides {node!n}; during the copy, only the primary has all data",
-        cause="The other replicas are down, stalled or incomplete, or there are none. If the primary is lost during "
-        "the copy, no node can take over without a loss.",
-        remedy="keep the primary running until the copy is complete: quorate replica list {group!q}",
+        "group {group} has no working replica besides {node!n}; during the rebuild, only the primary has all data",
+        cause="The other replicas are down, stalled or not in sync, or there are none. If the primary is lost during "
+        "the rebuild, no node can take over without a loss.",
+        remedy="keep the primary running until the replica is in sync: quorate replica list {group!q}",
     ),
     "restart_with_stalled_replica": Message(
         "the replicas of group {group} were not restarted, because the one on {node!n} is stalled: {why}",
@@ -166,7 +167,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "replica_request_goes_on": Message(
         "the cluster goes on with the replica on {node!n}; now it is {state}",
-        cause="The time of the command was over before the replica had restarted, or had its new copy.",
+        cause="The time of the command was over before the replica had restarted, or had finished its resync.",
         remedy="see how far it is: quorate replica list {group!q}",
     ),
     "replica_request_interrupted": Message(
@@ -179,10 +180,10 @@ PROBLEMS: Final[Messages] = {
         cause="The problem can matter for a move. For example, logical slots may exist only on this primary.",
     ),
     "rebuild_stops_commits": Message(
-        "commits in group {group} would wait until {node!n} has its new copy",
+        "commits in group {group} would wait until {node!n} is resynced",
         cause="Without this replica, fewer replicas follow than the property `required_standbys` demands. "
         "A replica that somebody restarts or rebuilds does not count.",
-        remedy="wait until another replica is complete, or allow fewer copies meanwhile: "
+        remedy="wait until another replica is in sync, or require fewer replicas meanwhile: "
         "quorate resource set {resource!q} required_standbys={left}",
     ),
     "replica_keeps_settings": Message(
@@ -308,7 +309,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "restore_needs_care": Message(
         "{why}",
-        cause="Another copy of the database writes to the same repository, or may have written to it.",
+        cause="Another instance of the database writes to the same repository, or may have written to it.",
         remedy="check the restored rows before your application uses them",
     ),
     "commits_not_archived": Message(

@@ -80,7 +80,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_drbd_outdated": Message(
         "DRBD has made {name}, because only the node that it names has the newest data",
-        cause="DRBD adds this constraint when it loses its peer, and removes it after the next copy.",
+        cause="DRBD adds this constraint when it loses its peer, and removes it after the next resync.",
         remedy="let both sides become UpToDate first, or set take_over_from to this node",
     ),
     "import_several_disks": Message(

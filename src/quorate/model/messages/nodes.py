@@ -325,7 +325,7 @@ PROBLEMS: Final[Messages] = {
         "the etcd member of {node!n} does not run: {why}",
         cause="The cluster was started without this node, from older data. The newest changes exist only on the "
         "disk of this node.",
-        remedy="first run `quorate status` on {node!n}: it names a copy of the data that only this node has; "
+        remedy="first run `quorate status` on {node!n}: it names a snapshot of the data that only this node has; "
         "then rebuild the member (the old directory is kept): quorate node rebuild-member {node!q}",
     ),
     "store_member_fails": Message(

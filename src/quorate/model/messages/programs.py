@@ -8,17 +8,17 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "copy_not_written": Message(
-        "this node's local copy of the cluster database cannot be updated: {problem}",
-        cause="Each node keeps a local copy of the cluster database that can be read while the node is stopped. If an "
-        "update of the copy fails, the former copy stays.",
+        "this node's snapshot of the cluster database cannot be updated: {problem}",
+        cause="Each node keeps a snapshot of the cluster database that can be read while the node is stopped. If an "
+        "update fails, the previous snapshot stays.",
         remedy="free disk space on this node, and check that the disk answers; the node also works without a "
-        "current copy",
+        "current snapshot",
     ),
     "database_went_back": Message(
         "the cluster database lacks changes that {node!n} had read by {at} (revision {revision}): the cluster "
         "was started with the data of nodes that did not have these changes",
         cause="Changes can be lost after a forced quorum, or if a disk lost acknowledged data. The node keeps "
-        "its copy of the newer data.",
+        "its snapshot of the newer data.",
         remedy="to see the lost changes, run there: quorate cluster restore {file!q} --preview; delete that file "
         "when you do not need it any more",
     ),

@@ -319,7 +319,7 @@ REASONS: Final[Messages] = {
     ),
     "data_adopted": Message(
         "only {node} has the adopted data of resource {subject:RESOURCE}",
-        cause="The other replicas get a new copy when the group has started there.",
+        cause="The other replicas are resynced when the group has started there.",
     ),
     "data_unknown": Message(
         "data of resource {subject:RESOURCE} may exist on nodes that have not reported yet: {detail:NODES}",
@@ -339,7 +339,7 @@ REASONS: Final[Messages] = {
         cause="The replica of this node only follows the primary, for example for reports or backups.",
     ),
     "failover_waits_for_replica": Message(
-        "the failover waits until {node} has applied its log ({detail:STATE})",
+        "the failover waits until {node} has replayed its WAL ({detail:STATE})",
         cause="This replica may have acknowledged changes that the others lack. It can tell that only when it has "
         "caught up.",
     ),
@@ -353,13 +353,13 @@ REASONS: Final[Messages] = {
         "get them first.",
     ),
     "no_replica_to_read": Message(
-        "{node} has no complete replica of group {subject:GROUP}",
+        "{node} has no in-sync replica of group {subject:GROUP}",
         cause="The property `reads_from` lets this group run only where its clients can read from a replica.",
     ),
     "beside_primary": Message(
         "{node} has the primary of group {subject:GROUP}",
         cause="Clients of this group read from replicas (`reads_from`). They use the primary only if no other node has "
-        "a complete replica.",
+        "an in-sync replica.",
     ),
     "reads_replica": Message(
         "{node} has a replica of group {subject:GROUP}, but not its primary",
@@ -375,8 +375,8 @@ REASONS: Final[Messages] = {
         cause="A stalled replica probably lacks changes, so its node comes last.",
     ),
     "replica_incomplete": Message(
-        "the replica of resource {subject:RESOURCE} on {node} is not complete",
-        cause="The replica gets a copy of all data. Then the group can run there.",
+        "the replica of resource {subject:RESOURCE} on {node} is not in sync",
+        cause="The replica first needs a full resync. Then the group can run there.",
     ),
     "loss_accepted": Message(
         "{subject:USER} accepted the loss of changes that only missing replicas have{because:[: REASON]}",

@@ -299,9 +299,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "disk_with_data_given_up": Message(
         "{device} on {node!n} has the data, but the resource will no longer use this disk",
-        cause="The data stay on this disk. The new disk must be empty, and gets a copy from the other node. Until "
-        "then, the group cannot fail over. If only the path has changed, no copy is needed.",
-        remedy="erase no disk until the new one has a complete copy: quorate group show {group!q}",
+        cause="The data stay on this disk. The new disk must be empty, and is resynced from the other node. Until "
+        "then, the group cannot fail over. If only the path has changed, no resync is needed.",
+        remedy="erase no disk until the new one is in sync: quorate group show {group!q}",
     ),
     "take_over_from_no_owner": Message(
         "take_over_from is {name}, but no possible owner has this name",
@@ -358,7 +358,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "commits_will_wait": Message(
         "commits in group {group} will wait until enough replicas follow the primary",
-        cause="The property `required_standbys` forbids commits with fewer copies. Clients can still read.",
+        cause="The property `required_standbys` forbids commits with fewer replicas. Clients can still read.",
         remedy="see the replicas: quorate replica list {group!q}",
     ),
     "no_node_for_primary": Message(

@@ -179,7 +179,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "commits_wait": Message(
         "commits in group {group} wait: {why}",
-        cause="The property `required_standbys` forbids commits with fewer copies. Clients can still read.",
+        cause="The property `required_standbys` forbids commits with fewer replicas. Clients can still read.",
         remedy="{steps:start the nodes of the replicas, or lower required_standbys}",
     ),
     "restart_pending": Message(

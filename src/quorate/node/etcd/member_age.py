@@ -241,7 +241,7 @@ class MemberAge:
             case None:
                 return ""
             case OlderLog(than_data=True):
-                return "its data file is newer than its log: the files were copied while the member ran"
+                return "its data file is newer than its WAL: the files were copied while the member ran"
             case OlderLog(seen_by=()):
                 return "its disk has the data of a removed etcd member: a copy or a snapshot was restored"
             case OlderLog(seen_by=(self._node,)):

@@ -168,7 +168,7 @@ class LocalAlertTask:
         """Read the receivers, in a thread. It stores them itself, because a large copy can outlast the timeout."""
         copy, found = read_copy(self._paths.database_copy), list[AlertReceiver]()
         if copy is None or copy.manifest.cluster_id != self._context.identity.cluster_id:
-            log.warning("alert", detail="nobody is told: this node has no usable local copy of the cluster database")
+            log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")
         else:
             for entry in (entry for entry in copy.entries if entry.key.startswith(keys.SPEC_ALERT)):
                 with contextlib.suppress(Damaged):

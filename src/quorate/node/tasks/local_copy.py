@@ -87,7 +87,7 @@ class LocalCopyTask:
             await self._disk.run(lambda: write_backup(self._path, archive.manifest, archive.archive))
         except (Refused, DiskNotResponding, OSError) as problem:
             if self.problem is None:
-                log.warning("copy", detail=f"the local copy of the cluster database cannot be written: {problem}")
+                log.warning("copy", detail=f"the snapshot of the cluster database cannot be written: {problem}")
             self.problem = warning("copy_not_written", where=str(self._path), problem=problem)
             return
         self.problem = None
@@ -114,7 +114,7 @@ class LocalCopyTask:
         try:
             self._archived = await self._disk.run(lambda: _archive_newer_copy(self._path, now, self._cluster_id))
         except (DiskNotResponding, OSError) as problem:
-            log.warning("copy", detail=f"the former copy of the cluster database cannot be compared: {problem}")
+            log.warning("copy", detail=f"the previous snapshot of the cluster database cannot be compared: {problem}")
             return
         self._compared = True
         if self._archived is not None:

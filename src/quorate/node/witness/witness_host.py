@@ -211,11 +211,11 @@ class WitnessedCluster:
             return True
         if own is None:  # the witness host stopped while it created the member, or the log was deleted
             self._log_once(
-                f"etcd member {member:x} has a directory without a log; this witness host needs a new member"
+                f"etcd member {member:x} has a directory without a WAL; this witness host needs a new member"
             )
             return False
         if await in_thread(has_wrong_log, self._folder.data(member), f"{member:x}"):
-            self._log_once(f"the data of member {member:x} do not fit its log; this witness host needs a new member")
+            self._log_once(f"the data of member {member:x} do not fit its WAL; this witness host needs a new member")
             return False
         loop = asyncio.get_running_loop()
         self._needed_at = 0.0

@@ -258,7 +258,7 @@ class HostedReplica:
             await asyncio.wait({copy})
         if copy.cancelled():
             await self._type.terminate()
-            raise ResourceFailed(f"the copy from {primary.node} was given up, because the primary has changed")
+            raise ResourceFailed(f"the resync from {primary.node} was given up, because the primary has changed")
         copy.result()
 
     def _details(self) -> ReplicaDetails:

@@ -56,7 +56,7 @@ BACKUP_PROPERTIES: Final = (
         name="copy_from_backup",
         kind=PropertyKind.BOOLEAN,
         default=False,
-        words="true if a replica that needs a full copy first tries the newest backup, to spare the primary",
+        words="true if a replica that needs a base backup first tries the newest backup, to spare the primary",
         takes_effect=TakesEffect.AT_ONCE,
     ),
 )

@@ -173,12 +173,12 @@ class Copies:
         assert self._logins.accepted is not None
         source = connection(primary, self._logins.accepted, self._server.settings, str(self._folders.run))
         folders = await self._folders.begin_copy(self._server.settings, tablespaces)
-        reason = await self._rewind(source) if found.usable else "there was no usable copy"
+        reason = await self._rewind(source) if found.usable else "there was no usable replica"
         if reason and self._server.settings.copy_from_backup:
             await self._empty("restoring a backup", folders)
             reason = "" if await from_backup() else reason
         if reason:
-            self._context.log(f"getting a full copy from {primary.node}: {reason}")
+            self._context.log(f"getting a base backup from {primary.node}: {reason}")
             await self._copy(primary, source, folders)
 
     async def _require_same_database(self, primary: Replica) -> None:
@@ -224,7 +224,7 @@ class Copies:
 
     async def _recover(self) -> CallEnd:
         folders = (self._server.settings.data_folder, str(self._folders.run))
-        return await self._run("reading the log", *shell_command(RECOVER, *folders, self._server.program))
+        return await self._run("replaying the WAL", *shell_command(RECOVER, *folders, self._server.program))
 
     async def _copy(self, primary: Replica, source: str, folders: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings

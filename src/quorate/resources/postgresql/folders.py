@@ -95,7 +95,7 @@ class Folders:
         if found.has_diverged:
             raise CannotComeOnlineHere(
                 f"the database in {settings.data_folder} was promoted by hand, or is an older copy that was started; "
-                "it gets a new copy from the primary"
+                "it gets a new base backup from the primary"
             )
         if not found.usable:
             raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_folder}")
@@ -166,8 +166,8 @@ class Folders:
                     )
                 if _note(settings).exists():
                     raise CannotComeOnlineHere(
-                        f"a former resource did not finish its copy in {folder}; if you have put a whole database "
-                        f"there since, rename the file {_note(settings)}; otherwise rename the directory"
+                        f"a former resource did not finish its base backup in {folder}; if you have put a whole "
+                        f"database there since, rename the file {_note(settings)}; otherwise rename the directory"
                     )
             own = {*(_read_note(settings)[1:] if has_note else ()), *_linked_folders(settings)}
             for place in (*filter(None, [settings.wal_folder]), *tablespaces):

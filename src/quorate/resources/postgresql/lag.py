@@ -77,4 +77,6 @@ class Stall:
             return "it waits for the query of a reader; end this query, or lower max_standby_streaming_delay"
         if self._is_connected:
             return "it receives changes, but does not apply them; check its disk"
-        return primary_problem or "it reaches the primary, but cannot use its log, so it probably needs a new copy"
+        return primary_problem or (
+            "it reaches the primary, but cannot use its WAL, so it probably needs a new base backup"
+        )

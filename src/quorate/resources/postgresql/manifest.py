@@ -56,8 +56,8 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.ROOT_OPENS,
             default="",
-            words="directory for the write-ahead log, if it should be on another disk than the data; a replica uses a "
-            "changed directory when it next gets a full copy",
+            words="directory for the write-ahead log (WAL), if it should be on another disk than the data; a replica "
+            "uses a changed directory when it next gets a base backup",
             takes_effect=_AT_ONCE,
         ),
         PropertyDefinition(

@@ -176,7 +176,7 @@ class Postgresql(ReplicatedType):
         await self._renew_settings()
         await self.seal()
         while self._sealed_at is None and await self._standby_position() is None:
-            report_waiting(self.context, "reading the log")
+            report_waiting(self.context, "replaying the WAL")
             if self._log.refusal or not self._server.running:
                 reason = self._log.refusal or await self._server.why_not_started()
                 raise ResourceFailed(f"PostgreSQL does not start with the adopted data: {reason}")
@@ -214,7 +214,7 @@ class Postgresql(ReplicatedType):
             await self._setting.write(primary, uses_prefix=self._copies.knows_prefix)
             await self._server.start(standby=True)
             # The copied files are not from one moment. Only the log of the primary makes them one whole.
-            self._copies.progress = "reading the log of the primary"
+            self._copies.progress = "replaying the WAL of the primary"
             await wait_with_progress(self.context, self._copies.progress, self._become_whole(primary))
         await self._folders.end_copy(settings)
         self._stands_by, self._is_sealed, self._sealed_at = True, False, None
@@ -233,7 +233,7 @@ class Postgresql(ReplicatedType):
             await self._copies.ask(primary)
             await self._setting.write_credentials()
             if await self._server.misses_log():
-                raise ResourceFailed(f"{primary.node} has removed WAL that the copy needs; raise wal_keep_size")
+                raise ResourceFailed(f"{primary.node} has removed WAL that the base backup needs; raise wal_keep_size")
 
     # ---------------------------------------------------------------- standby
 
@@ -388,7 +388,7 @@ class Postgresql(ReplicatedType):
         ):
             return "it does not answer, and its properties have changed"
         if self._sealed_at is None and await self._server.needs_higher_limits():
-            return "its log needs higher limits, such as max_connections"
+            return "its WAL needs higher limits, such as max_connections"
         with contextlib.suppress(QueryFailed):
             await self._setting.check()
             await self._setting.load_credentials()
@@ -438,7 +438,7 @@ class Postgresql(ReplicatedType):
         await self.seal()
         position = await self.position()
         if position is None:
-            raise ResourceFailed("the replica still reads its log, so it cannot become primary yet")
+            raise ResourceFailed("the replica still replays its WAL, so it cannot become primary yet")
         return position.order[0]
 
     async def _start_as(self, promotion: Promotion) -> int:
@@ -454,10 +454,10 @@ class Postgresql(ReplicatedType):
         await self._setting.write()
         was_primary = control.generation == promotion.generation and not control.was_standby
         await self._server.start(standby=not was_primary)
-        await wait_with_progress(self.context, "reading the log", self._server.wait_until_ready())
+        await wait_with_progress(self.context, "replaying the WAL", self._server.wait_until_ready())
         if control.position is None:
             check = check_recovered(self._server, self._log, promotion.reached, standby=not was_primary)
-            await wait_with_progress(self.context, "reading the log", check)
+            await wait_with_progress(self.context, "replaying the WAL", check)
         return control.generation
 
     async def _promote(self, generation: int, former: int) -> int:

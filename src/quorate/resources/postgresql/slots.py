@@ -56,11 +56,11 @@ class Slots:
                     if is_lost == "t" or now_s - since_s >= UNUSED_S:
                         await self._server.query(f"SELECT pg_drop_replication_slot('{name}')")
             elif is_lost == "t":
-                problems.append(f"the slot {name} has lost its log; drop it, and set up its client again")
+                problems.append(f"the slot {name} has lost its WAL; drop it, and set up its client again")
             elif is_active == "f" and held and room and int(held) > int(room):
                 size = size_text(int(held))
                 problems.append(
-                    f"no client uses the slot {name}, which holds {size} of log; drop it if it is forgotten"
+                    f"no client uses the slot {name}, which holds {size} of WAL; drop it if it is forgotten"
                 )
             elif is_local == "t":
                 local.append(name)

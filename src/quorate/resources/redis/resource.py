@@ -133,7 +133,7 @@ class Redis(ReplicatedType):
             await self.offline()
             if not await self._server.has_data():
                 folder = self._server.settings.data_folder
-                raise CannotComeOnlineHere(f"there is no copy of the database in {folder}")
+                raise CannotComeOnlineHere(f"there is no replica of the database in {folder}")
             await self._start()
         await self._follow(primary)
 
@@ -318,7 +318,7 @@ class Redis(ReplicatedType):
         await self.seal()
         state = await self._server.state() if self._server.running else None
         if state is None:
-            raise CannotComeOnlineHere(f"there is no copy of the database in {self._server.settings.data_folder}")
+            raise CannotComeOnlineHere(f"there is no replica of the database in {self._server.settings.data_folder}")
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._stands_by = True, False
         self._changeover.begin_as_primary()

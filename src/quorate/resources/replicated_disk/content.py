@@ -116,4 +116,4 @@ def way_to_copy(
         reason = (
             "it has changes that the primary lacks; check which of the two you need, or give this node an empty disk"
         )
-    raise CannotComeOnlineHere(f"{device} gets no copy, because {reason}")
+    raise CannotComeOnlineHere(f"{device} is not resynced, because {reason}")

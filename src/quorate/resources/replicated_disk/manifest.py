@@ -51,7 +51,7 @@ MANIFEST: Final = Manifest(
         ),
         number_property(
             "copy_rate_mib",
-            "highest speed of a copy to a standby that is behind",
+            "highest speed of a resync to a standby that is behind",
             unit="MiB/s",
             default=100,
             minimum=1,

@@ -115,7 +115,7 @@ class ReplicatedDisk(DiskStandby):
 
     async def _meet_equal(self, position: Position) -> None:
         if (invitation := self._to_equal(position)) is None:
-            raise MembersDoNotFollow("the standby needs a copy first")
+            raise MembersDoNotFollow("the standby needs a resync first")
         for _ in range(round(EQUALS_CONNECT_S / QUICK_LOOK_S)):
             await self._connect(invitation)
             if (status := self.device.status()) is not None and status.is_in_sync:

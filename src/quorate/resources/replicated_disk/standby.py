@@ -82,7 +82,7 @@ class DiskStandby(DiskReplica):
         waited_s, most_bytes = 0.0, 1
         while (status := self.device.status()) is None or not status.is_in_sync:
             if status is not None and not status.has_disk:
-                raise ResourceFailed("its disk has failed during the copy; repair or replace it")
+                raise ResourceFailed("its disk has failed during the resync; repair or replace it")
             if status is not None and status.is_connected:
                 waited_s, most_bytes = 0.0, max(most_bytes, status.differing_bytes)
                 percent = 100 * (most_bytes - status.differing_bytes) // most_bytes
@@ -116,7 +116,7 @@ class DiskStandby(DiskReplica):
 
     def _why_not_connected(self, primary: Replica) -> str:
         if self._offer is None:
-            return f"the disk is not online on {primary.node}, so there is nothing to copy"
+            return f"the disk is not online on {primary.node}, so there is nothing to resync"
         return f"DRBD does not reach {primary.node}; let both nodes accept TCP port {self._offer.port} from each other"
 
     def _invitation_from(self, primary: Replica) -> Invitation | None:

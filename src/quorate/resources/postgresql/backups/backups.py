@@ -177,7 +177,7 @@ class Backups:
             await self._start(DatabaseJobRequest(group="", id=secrets.token_hex(4), action="verify"))
         if keeper.writes and waiting != "0" and "t" in {has_failed, is_late}:
             return (
-                f"the archive does not take the log, so the disk fills (files that wait: {waiting}); see `quorate logs`"
+                f"the archive does not take the WAL, so the disk fills (files that wait: {waiting}); see `quorate logs`"
             )
         return wrong[0].reason if wrong else ""
 
@@ -239,7 +239,7 @@ class Backups:
         except ResourceProblem as problem:
             self._context.log(f"copying from the primary, and not from a backup: {problem}", level="warning")
             return False
-        self._context.log("this copy was restored from a backup")
+        self._context.log("this instance was restored from a backup")
         return True
 
     async def job(self, body: Json) -> Json:

@@ -53,7 +53,7 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
             warnings, is_copy = [*_warnings(record, writer, ignored)], is_reader(record, writer)
             if is_copy and repository.settings.given.get(NO_SUBSCRIPTIONS) != "0":
                 warnings.append(
-                    "if the original has subscriptions, this copy can take their rows; for a rehearsal, first add "
+                    "if the original has subscriptions, this instance can take their rows; for a rehearsal, first add "
                     f"{NO_SUBSCRIPTIONS}=0 to its settings"
                 )
             dropped = writer.origin.used_timeline if writer is not None and not target.timeline else 0
@@ -93,8 +93,10 @@ def _warnings(record: BackupRecord, writer: Writer | None, ignored: int) -> Iter
     if is_reader(record, writer):
         yield f"{name_of(writer)} writes to this repository; if this database replaces it, run {TAKE}"
     if ignored:
-        yield f"the restore does not follow timeline {ignored}, because another copy of the database has archived it"
+        yield (
+            f"the restore does not follow timeline {ignored}, because another instance of the database has archived it"
+        )
     elif writer is not None and writer.foreign_timeline:
-        yield "another copy of the database has archived timelines with the same numbers"
+        yield "another instance of the database has archived timelines with the same numbers"
     elif writer is None:
-        yield "the repository records no writer, so a restored copy may have written to it"
+        yield "the repository records no writer, so a restored instance may have written to it"

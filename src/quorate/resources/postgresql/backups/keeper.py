@@ -265,8 +265,8 @@ class Keeper:
         self.writes, self.problem = True, ""
         if writer.foreign_timeline:
             self.problem = (
-                f"another copy of the database has archived timeline {writer.foreign_timeline}, so a restore can mix "
-                "up their data; set a new stanza in backup_options"
+                f"another instance of the database has archived timeline {writer.foreign_timeline}, so a restore can "
+                "mix up their data; set a new stanza in backup_options"
             )
         return catalog, writer
 

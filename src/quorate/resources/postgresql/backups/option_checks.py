@@ -40,5 +40,5 @@ async def check_options(
     _, output = await run(*shell_command(TRY, str(programs), folder), BACKUP_OPTIONS=f"[global]\n{lines}")
     faults = re.findall(r"(?:ERROR: (?:\[\d+\]: )?|WARN: configuration file contains )(.*)", output)
     if folder and Path(folder).is_relative_to(settings.data_folder):
-        faults.append(f"{folder} is in the data directory, where a new copy would delete it")
+        faults.append(f"{folder} is in the data directory, where a new base backup would delete it")
     return tuple(_failed("backup_options", f"backup_options: {fault}") for fault in dict.fromkeys(faults))

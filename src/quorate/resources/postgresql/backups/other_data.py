@@ -78,7 +78,9 @@ class OtherData:
             if Path(f"{named}{INCOMPLETE}").exists():
                 raise ResourceFailed(f"the copy in {named} is not complete")
             if (named / "recovery.signal").exists() or (named / "backup_label").exists():
-                raise ResourceFailed(f"the backup in {named} has not read its log; start it once, and stop it again")
+                raise ResourceFailed(
+                    f"the backup in {named} has not replayed its WAL; start it once, and stop it again"
+                )
             is_own = named == data and self._server.running
             if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
                 raise ResourceFailed(f"{found.what} still runs in {named}; stop it with pg_ctl")

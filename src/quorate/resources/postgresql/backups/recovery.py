@@ -110,7 +110,7 @@ class Recovery:
         words = (file_of(timeline, end, file_bytes), str(end % file_bytes), str(file_bytes))
         cut = await self._repository.shell(CUT, self._settings.data_folder, *words)
         if cut.exit_code != 0:
-            raise ResourceFailed(f"the log after the target cannot be cut off: {cut.text}")
+            raise ResourceFailed(f"the WAL after the target cannot be cut off: {cut.text}")
         next_s = _time_after(r"stopping before \w+ of transaction \d+, time", said)
         return Recovered(timeline=timeline, end=end, last_commit_s=last_s, next_commit_s=next_s)
 

@@ -154,7 +154,7 @@ class Restores:
         catalog = await self._repository.catalog()
         writer = await self._repository.writer(catalog)
         if writer is None or writer.id != record.writer or writer.foreign_timeline:
-            raise ResourceFailed("the repository may have the WAL of another copy of the database")
+            raise ResourceFailed("the repository may have the WAL of another instance of the database")
         history = History(primary.generation, {} if only_present_timeline else primary.earlier)
         fitting = [one for one in catalog.backups if one.database.data == primary.data and history.contains(one)]
         if not fitting:
