@@ -114,7 +114,7 @@ def test_needed_group_must_exist_and_keep_its_copies(proxy: CommandLine) -> None
     assert "--force" in proxy.run("group", "stop", "proxy", status=2)
     proxy.run("group", "rename", "proxy", "balancer")
     assert shown(proxy, "proxy-address")["properties"]["needs_copy_of"] == ["balancer"]
-    assert "cannot have copies" in proxy.run("add", "db", "--postgresql", "--copies", "2", status=2)
+    assert "cannot be cloned" in proxy.run("add", "db", "--postgresql", "--copies", "2", status=2)
 
 
 def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> None:
@@ -125,7 +125,7 @@ def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> 
         ("resource", "stop", "proxy@node2/server"),
         ("resource", "set", "proxy@node2/server", "user=root"),
     ):
-        assert "all copies alike" in proxy.run(*words, status=2)
+        assert "all instances" in proxy.run(*words, status=2)
     assert "proxy@node1" in proxy.run("group", "restart", "proxy", status=2)
     assert "proxy@node3" in proxy.run("group", "stop", "proxy@node33", status=2)
     proxy.run("resource", "fail", "proxy@node2/server")
@@ -210,7 +210,7 @@ def test_health_check_of_a_copy_must_not_ask_the_node_with_the_address(proxy: Co
 def test_needed_copies_are_not_stopped_by_the_way(proxy: CommandLine) -> None:
     assert "proxy-address" in proxy.run("resource", "stop", "proxy/server", status=2)
     proxy.run("group", "stop", "proxy-address")
-    assert "needs a copy of proxy" in proxy.run("group", "destroy", "proxy", "--yes", status=2)
+    assert "needs an instance of proxy" in proxy.run("group", "destroy", "proxy", "--yes", status=2)
     settle(proxy)
     assert shown(proxy, "proxy")["state"] == "online"
     assert shown(proxy, "proxy")["flags"] == []

@@ -22,7 +22,7 @@ def test_stopped_copy_is_replaced_and_a_group_with_copies_can_run_once_again(thr
         until("two copies run", lambda: len(running()) == 2)
         first = running()[0]
         cli(1, "group", "stop", f"twins@{first}", "--wait")
-        until("the other nodes have the copies", lambda: running() == three_machines.others(first))
+        until("the other nodes have the instances", lambda: running() == three_machines.others(first))
         cli(1, "group", "set", "twins", "copies=1")
         until(
             "the group has an owner",

@@ -159,7 +159,7 @@ def test_unknown_agent_is_refused_if_it_talks_to_its_other_copies() -> None:
     kind = agent_type("ocf:heartbeat:pgsql")
     objection = kind.objection("db", {"rep_mode": "sync"})
     assert objection is not None
-    assert "needs copies on several nodes" in objection.reason
+    assert "needs instances on several nodes" in objection.reason
 
 
 # ---------------------------------------------------------------- real agents

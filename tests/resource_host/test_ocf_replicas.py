@@ -143,7 +143,7 @@ async def test_replica_that_has_followed_longest_becomes_primary_although_scores
     [
         ("heartbeat:nginx", "cannot promote a replica"),
         ("heartbeat:mysql", "was not tried with replicas.* ocf:heartbeat:mysql"),
-        ("heartbeat:galera", "only works with copies on several nodes"),
+        ("heartbeat:galera", "only works with instances on several nodes"),
         ("heartbeat:pgsql", "use the type postgresql"),
         ("heartbeat:missing", "has no OCF agent"),
     ],

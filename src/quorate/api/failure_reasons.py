@@ -52,7 +52,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         return (why_not_back(view, done, context.wall_time_s()),)
     found = explain_group(view, group, now(context))
     if found.running and (is_copy(group) or view.groups[group].record.has_copies):
-        reason = "; ".join(found.findings[:MOST_FINDINGS] or found.waits_for) or "other nodes have the copies"
+        reason = "; ".join(found.findings[:MOST_FINDINGS] or found.waits_for) or "other nodes have the instances"
         return (error("copy_stays_as_it_is", where=done.name, name=done.name, reason=reason, group=found.group),)
     if not found.why_not_running or _runs(view, group):
         return (_not_on_target(view, group, began_s),)

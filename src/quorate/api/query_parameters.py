@@ -54,7 +54,7 @@ QUERY_PARAMETERS: Final = {
         "Change nothing, and wait for the effect of the change `change_id`. The value is the `id` in its answer."
     ),
     "ignore_locked": QueryParameter("Carry out the request even if a resource forbids it with a lock.", _FLAG),
-    "force": QueryParameter("Stop the copies of a group although other groups need them.", _FLAG),
+    "force": QueryParameter("Stop the instances of a group although other groups need them.", _FLAG),
     "ignore_agent": QueryParameter(
         "Accept the resource even if its OCF agent refuses the properties, or if no node has its systemd unit.", _FLAG
     ),

@@ -118,7 +118,7 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
     elif (attribute := constraint.take("node-attribute", "#uname")) != "#uname":
         feature = f"the node attribute {attribute}"
     elif not all(members[own].is_online_as(role) for own, role in roles):
-        feature = "a role other than that of the active or primary copy"
+        feature = "a role other than that of the active or primary instance"
     elif None in sequential or sequential == [False] or not all(_is_set(one, "require-all") for one in sets):
         feature = "a set whose members are independent"
     elif len(sets) > 1 and score != ALWAYS:
@@ -142,7 +142,7 @@ def _need_copy(drafts: Drafts, constraint: Element, first: str, then: str) -> No
         drafts.report.differs(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
     else:
         drafts.groups[group].need("needs_copy_of", other)
-        drafts.report.carried(constraint, f"group {group} needs a copy of group {other} on its node")
+        drafts.report.carried(constraint, f"group {group} needs an instance of group {other} on its node")
 
 
 def _needed_copies(drafts: Drafts, group: str) -> set[str]:

@@ -90,7 +90,7 @@ def _add_clone_meta(made: NewResource, pair: Pair, group: DraftGroup, nodes: int
         case "clone-max" if replicated and number is not None:
             made.set_common(pair.part, "standbys", number - 1)
         case "clone-max" if number is not None and "copies" in group.settings:
-            report.carried(pair.part, "copies of the group")
+            report.carried(pair.part, "instances of the group")
         case "promotable" if pair.truth is False:
             report.unneeded(pair.part)
         case _:

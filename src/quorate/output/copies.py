@@ -34,4 +34,4 @@ def copies_section(copies: CopiesView | None) -> tuple[Section, ...]:
         (listed(nodes) if len(nodes) <= 3 else f"{len(nodes)} nodes", readable(state), detail or "-")
         for (state, detail, _), nodes in alike.items()
     )
-    return (Section("Copies", table=Table(("node", "state", "detail"), rows)),)
+    return (Section("Instances", table=Table(("node", "state", "detail"), rows)),)

@@ -98,7 +98,7 @@ _HEALTH: Final = Question(
 )
 _COPIES: Final = Question(
     "copies",
-    "Copies",
+    "Instances",
     "all, or a number: the service runs on so many nodes at once, and its address on one of them; empty: it runs once",
     is_optional=True,
     option="--copies",

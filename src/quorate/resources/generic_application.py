@@ -118,7 +118,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.ABSOLUTE_PATH,
             path_use=PathUse.ROOT_OPENS,
             default="",
-            words="file in which the program writes its process ID; it helps to find a copy that the cluster did "
+            words="file in which the program writes its process ID; it helps to find an instance that the cluster did "
             "not start",
         ),
         PropertyDefinition(

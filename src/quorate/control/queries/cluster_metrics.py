@@ -171,7 +171,7 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
     resources = GaugeMetricFamily(
         "quorate_cluster_resource_state", "1 for the state of the resource.", labels=("group", "resource", "state")
     )
-    copies = GaugeMetricFamily("quorate_cluster_group_copies", "The number of copies that work.", labels=("group",))
+    copies = GaugeMetricFamily("quorate_cluster_group_copies", "The number of instances that work.", labels=("group",))
     for spec in view.copied.values() if only is None else ():
         copies.add_metric((spec.name,), len(working_nodes(view, spec.id)))
     for group, known in view.groups.items():

@@ -45,7 +45,7 @@ def arrival_of(view: ClusterView, now: Assignment, when: Callable[[float], str])
     if now.cause == "created":
         plain = f"where it was created{when(now.at_s)}"
     if now.cause == "copy_begun":
-        plain = f"where it was started as a copy{when(now.at_s)}"
+        plain = f"where it was started as an instance{when(now.at_s)}"
     if not reasons:
         return Arrival(plain, "", ())
     first = reasons[0]

@@ -58,7 +58,7 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
             is_missing = _is_broken(view, copy) and len(working) < group.copies
             why = _trouble(view, group, copy, [one for one in waits if one.node == node])
             if is_missing and not why:
-                why = f"the copy on {node_name(view, node)} has failed"
+                why = f"the instance on {node_name(view, node)} has failed"
             nodes.append(NodeCopy(node, copy, why, is_missing))
         elif not wants_online(intent) or node in intent.stopped_on:
             nodes.append(NodeCopy(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
@@ -66,8 +66,8 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
             is_missing = is_short and is_meant and node not in state.barred and found.code != "copy_starts"
             nodes.append(NodeCopy(node, "", in_words(view, found), is_missing))
         else:
-            general = next((in_words(view, one) for one in waits if not one.node), "a copy is about to start")
-            why = general if is_short else f"{counted(group.copies, 'other node')} have the copies"
+            general = next((in_words(view, one) for one in waits if not one.node), "an instance is about to start")
+            why = general if is_short else f"{counted(group.copies, 'other node')} have the instances"
             nodes.append(NodeCopy(node, "", why, is_missing=False))
     return Copies(tuple(working), min(group.copies, possible), tuple(nodes))
 

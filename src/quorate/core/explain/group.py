@@ -173,7 +173,10 @@ def _explain_copies(view: ClusterView, group: GroupSpec, decision_time: Decision
     """Explain a group with copies by what is the matter with the copies that should work."""
     found, state = describe_copies(view, group, decision_time.wall_s), PlacementState(view, decision_time.wall_s)
     lacking = [one for one in found.nodes if one.is_missing or not found.working]
-    causes, steps = [one.why or f"the copy on {node_name(view, one.node)} is starting" for one in lacking], list[str]()
+    causes, steps = (
+        [one.why or f"the instance on {node_name(view, one.node)} is starting" for one in lacking],
+        list[str](),
+    )
     if not view.resources_of.get(group.id) or not wants_online(view.intent(group.id)):
         causes, steps = _obstacles(state, group, None, {}, {})
         lacking = []
@@ -183,7 +186,7 @@ def _explain_copies(view: ClusterView, group: GroupSpec, decision_time: Decision
         else:
             steps += steps_to_accept_group(state, group, [Reason(code="copy_absent", node=one.node)])
     if view.intent(group.id).stopped_on:
-        steps.append(f"start the copies that are stopped: quorate group start {shlex.quote(group.name)}")
+        steps.append(f"start the instances that are stopped: quorate group start {shlex.quote(group.name)}")
     next_decisions = next_decisions_of(state, group, decision_time)
     return Explanation(
         group=group.name,

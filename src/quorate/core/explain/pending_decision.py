@@ -65,7 +65,7 @@ def decision_words(view: ClusterView, group: GroupSpec, decision: Decision, deci
     made = decision.assignment
     if is_copy(made.group) or decision.removes:
         what = "start" if made.phase == "run" and not decision.removes else "end"
-        return f"the copy on {node_name(view, made.owner)} will {what}"
+        return f"the instance on {node_name(view, made.owner)} will {what}"
     name = "the group" if made.group == group.id else f"group {view.groups[made.group].record.name}"
     owner = node_name(view, made.owner)
     why = "" if made.cause == "created" else f", {arrival_of(view, made, decision_time.when).clause}"

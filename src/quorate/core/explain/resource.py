@@ -224,7 +224,7 @@ def _if_it_fails(
     if not resource.critical:
         sentences.append("it is not critical, so the group keeps running without it")
     elif is_copy(resource.id):
-        sentences.append("after that, this copy has failed, and groups that need it move to another node")
+        sentences.append("after that, this instance has failed, and groups that need it move to another node")
     elif resource.restart_action == 2 and resource.id not in proven_anywhere(view, resource.group):
         sentences.append("it is on probation: it has never worked, so it moves no group that serves without it")
     elif resource.restart_action == 2:

@@ -58,7 +58,7 @@ class AffectedGroup(MutableState):
         known = view.assignments.get(self.group)
         if known is None or self.group not in view.groups:
             has_ended = is_copy(self.group)
-            self.end("offline", now_s, "the copy has ended" if has_ended else "the group was deleted")
+            self.end("offline", now_s, "the instance has stopped" if has_ended else "the group was deleted")
             return [] if has_ended else ["deleted"]
         event_codes: list[str] = []
         now, fact = known.record, view.fact(known.record)

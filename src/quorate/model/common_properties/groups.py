@@ -56,7 +56,7 @@ GROUP_PROPERTIES: Final = (
     settable("needs_labels", "", "the group runs only on nodes with all these labels", form=PropertyForm.WORD),
     settable("copies", "", "on how many nodes the group runs at once", 1, ALL_COPIES, named={ALL_COPIES: "all"}),
     settable("needs_copy_of", "",
-        "names of groups with copies: this group runs on a node where their copies work", form=PropertyForm.WORD),
+        "names of cloned groups: this group runs on a node where their instances work", form=PropertyForm.WORD),
     settable("sticky", "", "the group prefers its last node, unless a stronger rule prefers another node"),
     settable("demand", "", "capacity of a node that the group needs, as NAME=NUMBER"),
     settable("locked_from_moving", "LockedFromMoving", "the group is not moved, drained or failed back"),

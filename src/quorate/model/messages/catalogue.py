@@ -45,7 +45,7 @@ AREAS: Final[dict[str, Messages]] = {
     "configuration files": configuration.PROBLEMS,
     "imports": imports.PROBLEMS,
     "groups": groups.PROBLEMS,
-    "groups with copies": copies.PROBLEMS,
+    "cloned groups": copies.PROBLEMS,
     "status": status.PROBLEMS,
     "nodes": nodes.PROBLEMS,
     "programs": programs.PROBLEMS,

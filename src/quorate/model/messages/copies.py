@@ -8,26 +8,26 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "name_of_a_copy": Message(
-        "{name:NAME} belongs to one copy, but this command is about all copies alike",
-        remedy="name {stored:NAME} instead. A single copy can be started, stopped, restarted, shown and explained",
-        cause="The copies of a group share their settings. `NAME@NODE=VALUE` sets a property for one node.",
+        "{name:NAME} belongs to one instance, but this command applies to all instances",
+        remedy="name {stored:NAME} instead. A single instance can be started, stopped, restarted, shown and explained",
+        cause="The instances of a group share their settings. `NAME@NODE=VALUE` sets a property for one node.",
     ),
     "copy_does_not_run": Message(
-        "group {group:GROUP} has no copy on {node}",
+        "group {group:GROUP} has no instance on {node}",
         remedy="see why: quorate explain group {group!q}",
-        cause="A copy exists only while it runs, starts, stops or has failed.",
+        cause="An instance exists only while it runs, starts, stops or has failed.",
         status=404,
     ),
     "name_one_copy": Message(
-        "group {group:GROUP} has copies, and this command is for one copy at a time",
-        remedy="name one copy after the other, such as {example:NAME}",
+        "group {group:GROUP} is cloned, and this command is for one instance at a time",
+        remedy="name one instance after the other, such as {example:NAME}",
         cause="The command acts on a program that runs, and each node runs one of its own.",
         status=409,
     ),
     "copies_do_not_move": Message(
-        "group {group:GROUP} has copies, and a copy does not move",
-        remedy="stop one copy: quorate group stop {group:GROUP}@NODE. A node without a copy then gets one",
-        cause="Each copy of a group belongs to one node.",
+        "group {group:GROUP} is cloned, and an instance does not move",
+        remedy="stop one instance: quorate group stop {group:GROUP}@NODE. A node without an instance then gets one",
+        cause="Each instance of a group belongs to one node.",
         status=409,
     ),
     "copies_needed": Message(
@@ -37,46 +37,46 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "cannot_have_copies": Message(
-        "resource {resource:RESOURCE} cannot be in a group with copies: {why:REASON}",
+        "resource {resource:RESOURCE} cannot be in a cloned group: {why:REASON}",
         remedy="let group {group:GROUP} run once; or put the resource into another group, with needs_copy_of",
         cause="An address, a disk, a database or a scheduled job must be active on one node only.",
         status=409,
     ),
     "needed_group_without_copies": Message(
-        "group {group:GROUP} needs a copy of {needed:NAME}, but {why:REASON}",
-        remedy="name a group with copies in needs_copy_of of {group:GROUP} ({known:NAMES}), or remove the name there",
+        "group {group:GROUP} needs an instance of {needed:NAME}, but {why:REASON}",
+        remedy="name a cloned group in needs_copy_of of {group:GROUP} ({known:NAMES}), or remove the name there",
         cause="`needs_copy_of` can name only groups whose property `copies` is more than 1.",
         status=409,
     ),
     "copies_need_each_other": Message(
-        "groups would need copies of each other in a circle: {circle:NAMES}",
+        "groups would need instances of each other in a circle: {circle:NAMES}",
         remedy="remove one of these names from needs_copy_of",
-        cause="A copy starts after the copies that it needs, so none of these could start.",
+        cause="An instance starts after the instances that it needs, so none of these could start.",
         status=409,
     ),
     "copies_restart_group": Message(
-        "group {group:GROUP} stops and starts again, because it changes between running once and running as copies",
+        "group {group:GROUP} stops and starts again, because it changes between running once and running cloned",
         remedy="watch it: quorate group show {group!q}",
-        cause="Other changes of `copies` only start or stop single copies.",
+        cause="Other changes of `copies` only start or stop single instances.",
     ),
     "copy_stays_as_it_is": Message(
         "{name:NAME} keeps running, but not yet as requested: {reason:REASON}",
         remedy="the request still holds. See what would help: quorate explain group {group!q}",
-        cause="A copy has failed, or other groups need it, or it is the last one that works.",
+        cause="An instance has failed, or other groups need it, or it is the last one that works.",
         status=409,
     ),
     "service_without_copies": Message(
-        "a service made with {option:OPTION} must be active on one node only, so it cannot have copies",
+        "a service made with {option:OPTION} must be active on one node only, so it cannot be cloned",
         remedy="leave out --copies. It goes with --unit, --program, --agent and --container",
         cause="Disks, shares, virtual machines and addresses exist once. Databases have replicas instead.",
     ),
     "copies_check_one_node": Message(
         "the health check of resource {resource:RESOURCE} names {address:ADDRESS}, which only one node has",
-        remedy="name 127.0.0.1 instead, so that each copy checks itself",
-        cause="All copies would check the same node, and would all be restarted if that one hangs.",
+        remedy="name 127.0.0.1 instead, so that each instance checks itself",
+        cause="All instances would check the same node, and would all be restarted if that one hangs.",
     ),
     "copy_cannot_start": Message(
-        "group {group:GROUP} can have no copy on {node}: {reason:REASON}",
+        "group {group:GROUP} can have no instance on {node}: {reason:REASON}",
         remedy="{steps:what lets the node take the group}",
         cause="The node takes no groups at present, or lacks something that the group needs.",
         status=409,
@@ -84,6 +84,7 @@ PROBLEMS: Final[Messages] = {
     "copies_missing": Message(
         "group {group:GROUP} works on {place:PLACE}: {why:REASON}",
         remedy="see what would help: quorate explain group {name!q}",
-        cause="The group is served, but has fewer copies than it should. Nodes that are down or drained do not count.",
+        cause="The group is served, but has fewer instances than it should. Nodes that are down or drained do not "
+        "count.",
     ),
 }

@@ -29,7 +29,7 @@ PROBLEMS: Final[Messages] = {
         cause="A check moves a group only to a node that passes it. If the script asks for a service that runs only "
         "beside the address, no other node passes.",
         remedy="check the user and the script. If the script checks a service, consider making this service a "
-        "resource, in a group with copies or beside the address",
+        "resource, in a cloned group or beside the address",
     ),
     "import_circle": Message(
         "{name} was not carried over for {first} and {then}, because they would wait for each other",
@@ -55,9 +55,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_copies": Message(
         "{name} runs on several nodes at the same time, and was not carried over",
-        cause="A clone becomes a group with copies only if all its copies are equal, and if this machine has its types "
-        "and they allow copies. Bundles, Galera and cluster file systems have no equal.",
-        remedy="if it is only a program, add its systemd unit to a group with copies; if one copy is enough, add it as "
+        cause="A clone becomes a cloned group only if all its instances are equal, and if this machine has its types "
+        "and they allow instances. Bundles, Galera and cluster file systems have no equal.",
+        remedy="if it is only a program, add its systemd unit to a cloned group; if one instance is enough, add it as "
         "a resource. Do not start groups that need a cluster file system",
     ),
     "import_disk_nodes": Message(

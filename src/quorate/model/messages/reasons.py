@@ -72,41 +72,43 @@ REASONS: Final[Messages] = {
         cause="Groups with a common name in `affinity_class_names` are kept together.",
     ),
     "copies_changed": Message(
-        "the group changes between running once and running as copies",
+        "the group changes between running once and running cloned",
         cause="`copies` was changed from 1 or to 1. Everything that still runs in the former way stops first.",
     ),
     "copy_absent": Message(
-        "{node} has no running copy of {subject:GROUP}",
-        cause="The group names GROUP in `needs_copy_of`, so it runs only beside a working copy.",
+        "{node} has no running instance of {subject:GROUP}",
+        cause="The group names GROUP in `needs_copy_of`, so it runs only beside a working instance.",
     ),
     "copy_failed": Message(
-        "the copy of {subject:GROUP} on {node} has failed",
-        cause="A resource of the copy has no restart left. Groups that need the copy move to a node where it works.",
+        "the instance of {subject:GROUP} on {node} has failed",
+        cause="A resource of the instance has no restart left. Groups that need the instance move to a node where it "
+        "works.",
     ),
     "copy_needed": Message(
-        "the copy on {node} keeps running until {subject:GROUPS} can leave",
-        cause="A copy stops last, after the groups that name it in `needs_copy_of` have left its node.",
+        "the instance on {node} keeps running until {subject:GROUPS} can leave",
+        cause="An instance stops last, after the groups that name it in `needs_copy_of` have left its node.",
     ),
     "copy_starts": Message(
-        "the copy of {subject:GROUP} on {node} is still starting",
-        cause="The group names GROUP in `needs_copy_of`. It starts there when that copy is online.",
+        "the instance of {subject:GROUP} on {node} is still starting",
+        cause="The group names GROUP in `needs_copy_of`. It starts there when that instance is online.",
     ),
     "server_not_ready": Message(
-        "resource {subject:RESOURCE} does not work yet, so other copies get the traffic",
-        cause="A copy withdraws its addresses and probe ports until its critical resources run and pass their health "
-        "checks.",
+        "resource {subject:RESOURCE} does not work yet, so other instances get the traffic",
+        cause="An instance withdraws its addresses and probe ports until its critical resources run and pass their "
+        "health checks.",
     ),
     "copy_stays": Message(
-        "a copy does not move to {node}",
-        cause="Each copy of a group belongs to one node. Another node gets a copy of its own.",
+        "an instance does not move to {node}",
+        cause="Each instance of a group belongs to one node. Another node gets an instance of its own.",
     ),
     "copy_stopped": Message(
         "{subject:GROUP} is stopped on {node}",
-        cause="Somebody has stopped the whole group GROUP, or its copy on this node.",
+        cause="Somebody has stopped the whole group GROUP, or its instance on this node.",
     ),
     "copy_surplus": Message(
-        "only {detail:NUMBER} copies should run",
-        cause="`copies` was lowered. Copies that other groups need stop last, and those that do not work stop first.",
+        "only {detail:NUMBER} instances should run",
+        cause="`copies` was lowered. Instances that other groups need stop last, and those that do not work stop "
+        "first.",
     ),
     "destination_lost": Message(
         "the target of the move cannot take the group any more, so the group goes to {node}",
@@ -198,8 +200,9 @@ REASONS: Final[Messages] = {
         cause="The `demand` of the group is larger than the free part of the node's `capacity`.",
     ),
     "last_copy": Message(
-        "the copy on {node} is the only one that works",
-        cause="A drain or a check never stops the last working copy of a group. It stops when another copy works.",
+        "the instance on {node} is the only one that works",
+        cause="A drain or a check never stops the last working instance of a group. It stops when another instance "
+        "works.",
     ),
     "locked_from_moving": Message(
         "locked_from_moving is set: the cluster does not move the group",
@@ -555,8 +558,10 @@ CAUSES: Final[Messages] = {
         "a check failed on its previous owner",
         cause="The check is in `needs_checks` of the group, and another node has passed it since.",
     ),
-    "copy_begun": Message("the group needs a copy there", cause="Fewer copies ran than `copies` asks for."),
-    "copy_ended": Message("this copy should not run any more", cause="The copy stops, and then it does not exist."),
+    "copy_begun": Message("the group needs an instance there", cause="Fewer instances ran than `copies` asks for."),
+    "copy_ended": Message(
+        "this instance should not run any more", cause="The instance stops, and then it does not exist."
+    ),
     "created": Message("the group is new", cause="This is the first assignment of the group."),
     "data_found": Message(
         "the data were found there",
@@ -572,8 +577,8 @@ CAUSES: Final[Messages] = {
     ),
     "followed": Message(
         "the group must run on the same node as other groups",
-        cause="The group has `affinity_enforced`, and the other groups of its affinity class have moved. Or a copy "
-        "that it needs does not work on its node any more.",
+        cause="The group has `affinity_enforced`, and the other groups of its affinity class have moved. Or an "
+        "instance that it needs does not work on its node any more.",
     ),
     "moved": Message("somebody asked for it", cause="A person moved the group, or brought it online, with a command."),
     "node_lost": Message(

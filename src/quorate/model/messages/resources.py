@@ -153,7 +153,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "runs_already": Message(
         "the resource already runs on {nodes}, and the cluster could start it a second time on another node",
-        cause="Before a start, only the chosen node looks for a copy that the cluster has not started.",
+        cause="Before a start, only the chosen node looks for an instance that the cluster has not started.",
         remedy="shut it down first. To take it over instead, set already_running_action=adopt, and put its group on "
         "that node: --preferred NODE for a new group, quorate group move for an existing one",
     ),
@@ -425,7 +425,7 @@ PROBLEMS: Final[Messages] = {
     "units_stay_blocked": Message(
         "{machines:MACHINES} will not start {units:UNITS} any more, not even by hand",
         cause="A machine that leaves its cluster keeps the systemd units of the cluster blocked. Otherwise its next "
-        "boot would start a second copy of each service.",
+        "boot would start a second instance of each service.",
         remedy="to see how to lift the block, run on such a machine: quorate node state",
     ),
     "unit_usable_on_no_node": Message(

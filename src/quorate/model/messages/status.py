@@ -387,8 +387,8 @@ PROBLEMS: Final[Messages] = {
     "resource_found_elsewhere": Message(
         "resource {resource} should not run on {node}, but {found:RESULT}",
         cause="Each node asks the OCF agents if their services run there. The cluster stops only what it has started "
-        "itself, and nothing during maintenance. Somebody else may have started this copy, for example a systemd unit "
-        "at boot.",
+        "itself, and nothing during maintenance. Somebody else may have started this instance, for example a systemd "
+        "unit at boot.",
         remedy="stop the service on {node}, and disable its unit there; this warning ends within a minute",
     ),
     "unmanaged_server_runs": Message(

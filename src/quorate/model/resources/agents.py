@@ -7,8 +7,8 @@ from typing import Final
 
 TYPE_PREFIX: Final = "ocf:"
 
-_ONE_COPY: Final = "only works with a copy on each node, and Quorate would run one copy"
-_REPLICATES: Final = "only works with copies on several nodes; with one copy, nothing would be replicated"
+_ONE_COPY: Final = "only works with an instance on each node, and Quorate would run one instance"
+_REPLICATES: Final = "only works with instances on several nodes; with one instance, nothing would be replicated"
 _ATTRIBUTES: Final = "only sets attributes of nodes for the rules of Pacemaker; use a health check"
 _REFUSED: Final = {
     **dict.fromkeys(("galera", "mariadb", "conntrackd", "rabbitmq-cluster", "rabbitmq-server-ha"), _REPLICATES),

@@ -356,7 +356,7 @@ class OcfAgent(SandboxedService):
         """
         parameter = REPLICATION.get(f"{cls.provider}:{cls.agent}", "")
         if values.get(parameter) not in (None, "", "none"):
-            reason = f"with {parameter}, the agent needs copies on several nodes, and Quorate would run one copy"
+            reason = f"with {parameter}, the agent needs instances on several nodes, and Quorate would run one instance"
             return Objection(reason=reason, everywhere=True)
         if VALIDATE not in cls.metadata.actions:
             return None
@@ -453,7 +453,7 @@ def _promote_property(actions: frozenset[str], default: object) -> tuple[Propert
     """Return a property that says if the service is promoted, if the agent can do that."""
     if PROMOTE not in actions:
         return ()
-    words = "true if the service must be promoted to the primary copy after its start"
+    words = "true if the service must be promoted to the primary instance after its start"
     return (
         PropertyDefinition(
             name=PROMOTE, kind=PropertyKind.BOOLEAN, default=bool(default), words=words, same_on_all_nodes=True

@@ -291,7 +291,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         try:
             return _read_copies(end.output, agent_instance(self.context.resource_id))
         except ET.ParseError:
-            raise ResourceFailed(f"the cluster does not say where the copies run: {end.text}") from None
+            raise ResourceFailed(f"the cluster does not say where the instances run: {end.text}") from None
 
     async def _ask_for_score(self) -> int | None:
         """Return the promotion score that the agent has set for this node. Return None if there is none."""
@@ -327,9 +327,13 @@ def replicated_agent_type(type_name: str) -> type[OcfReplica]:
 @functools.lru_cache(maxsize=512)
 def _make_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
     if not {"promote", "demote"} <= single.metadata.actions:
-        raise AgentUnusable(f"the agent {name} cannot promote a replica; use the type ocf:{name}, which has one copy")
+        raise AgentUnusable(
+            f"the agent {name} cannot promote a replica; use the type ocf:{name}, which has one instance"
+        )
     if name not in TRIED:
-        better = "postgresql, which loses no commit" if name == "heartbeat:pgsql" else f"ocf:{name}, which has one copy"
+        better = (
+            "postgresql, which loses no commit" if name == "heartbeat:pgsql" else f"ocf:{name}, which has one instance"
+        )
         raise AgentUnusable(
             f"the agent {name} was not tried with replicas: it can need more of Pacemaker, or leave more than "
             f"processes behind; use the type {better}"

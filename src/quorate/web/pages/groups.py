@@ -28,7 +28,7 @@ MOST_COLUMNS: Final = 16
 _PLACEMENT: Final = {
     "priority": "Priority",
     "preferred_site": "Preferred site",
-    "needs_copy_of": "Needs a copy of",
+    "needs_copy_of": "Needs an instance of",
     "affinity_class_names": "Runs with",
     "anti_affinity_class_names": "Runs apart from",
     "demand": "Requires",
