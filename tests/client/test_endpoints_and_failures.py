@@ -76,12 +76,12 @@ def test_client_uses_given_endpoint_then_environment_then_local_socket_then_prof
 def test_client_chooses_among_several_profiles_by_name_or_endpoint(monkeypatch: pytest.MonkeyPatch) -> None:
     profile("alpha", "https://10.0.0.1:7400")
     profile("beta", "https://10.0.0.2:7400")
-    with pytest.raises(NoConnection, match="several profiles"):
+    with pytest.raises(NoConnection, match="several contexts"):
         find_endpoints()
     monkeypatch.setenv("QUORATE_PROFILE", "beta")
     assert words() == ["https://10.0.0.2:7400"]
     monkeypatch.setenv("QUORATE_PROFILE", "gamma")
-    with pytest.raises(NoConnection, match="no saved profile 'gamma'"):
+    with pytest.raises(NoConnection, match="no context 'gamma'"):
         find_endpoints()
     monkeypatch.delenv("QUORATE_PROFILE")
     found = find_endpoints("https://10.0.0.2:7400")[0].profile

@@ -113,7 +113,7 @@ def signing_authority(authorities: str, key: bytes) -> Issued:
     for certificate in certificates(authorities):
         if matches(certificate.encode(), key):
             return Issued(certificate.encode(), key)
-    raise ValueError("no certificate authority has this key")
+    raise ValueError("no CA has this key")
 
 
 def make_key() -> bytes:

@@ -82,9 +82,9 @@ class Version2:
     def parent(self, controller: Controller) -> Path:
         """Return the control group above the group of this process. Raise LimitsUnavailable."""
         if self._own.name != HOSTS:
-            raise LimitsUnavailable(f"the control group {self._own} is not delegated to this node")
+            raise LimitsUnavailable(f"the cgroup {self._own} is not delegated to this node")
         if controller not in (self._own.parent / "cgroup.subtree_control").read_text().split():
-            raise LimitsUnavailable(f"the control group {self._own.parent} does not have the controller {controller}")
+            raise LimitsUnavailable(f"the cgroup {self._own.parent} does not have the controller {controller}")
         return self._own.parent
 
     def limit_memory(self, group: Path, most_bytes: int) -> None:
@@ -116,7 +116,7 @@ class Version1:
         # controller.
         marked = (self._root / tree / own.lstrip("/") for tree in ("unified", "systemd"))
         if own != "/" and not any(map(is_delegated, marked)):
-            raise LimitsUnavailable(f"the control group {group} is not delegated to this node")
+            raise LimitsUnavailable(f"the cgroup {group} is not delegated to this node")
         return group
 
     def limit_memory(self, group: Path, most_bytes: int) -> None:
@@ -155,7 +155,7 @@ class ProgramGroup:
                 controllers.limit_memory(self._folders["memory"], wanted["memory"])
         except OSError as problem:
             self.remove()
-            raise LimitsUnavailable(f"control groups cannot be created on this machine: {problem}") from problem
+            raise LimitsUnavailable(f"cgroups cannot be created on this machine: {problem}") from problem
 
     @property
     def procs_files(self) -> tuple[str, ...]:

@@ -104,7 +104,7 @@ class Ledger:
             if "cgroup" in entry:
                 path = Path(str(entry["cgroup"]))
                 if not cgroup.remove(path):
-                    left.append(f"control group {path} still contains processes {cgroup.processes(path)}")
+                    left.append(f"cgroup {path} still contains processes {cgroup.processes(path)}")
         for entry in entries:
             if "machine" in entry:
                 process = _process(entry)

@@ -215,5 +215,5 @@ def test_child_outside_of_the_control_group_ends_the_suspension(node: Node, *, h
             thread.start()
             stack.callback(thread.join)
         stack.callback(done.set)
-        with pytest.raises(CannotSuspend, match="has left the control group"):
+        with pytest.raises(CannotSuspend, match="has left the cgroup"):
             node.suspend()

@@ -77,6 +77,6 @@ def test_node_has_a_higher_processor_weight_than_resources_if_supported(group: P
 def test_control_group_that_is_not_delegated_is_not_changed(group: Path) -> None:
     os.removexattr(group, "trusted.delegate")
     output, place = divide(group)
-    assert output == f"not divided: the control group {group} is not delegated to this node"
+    assert output == f"not divided: the cgroup {group} is not delegated to this node"
     assert place == f"0::/{group.name}"
     assert [entry.name for entry in group.iterdir() if entry.is_dir()] == []

@@ -199,7 +199,7 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int, d
         with contextlib.suppress(OSError):
             Path("/proc/self/oom_score_adj").write_text(str(request.oom_score_adj))
         for group in request.groups:
-            do_step(f"control group {group}", lambda group=group: Path(group).write_text("0"))  # type: ignore[misc]
+            do_step(f"cgroup {group}", lambda group=group: Path(group).write_text("0"))  # type: ignore[misc]
         if files := request.open_files:
             do_step(f"limit of {files} open files", lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (files, files)))
         if not request.has_network:

@@ -21,7 +21,7 @@ def check_clocks(measured: Measurements) -> ValidationCheck:
     ]
     by_time = sorted(measured.clocks_s, key=lambda machine: measured.clocks_s[machine])
     if len(by_time) < 2:
-        found = "the clock is synchronised" if not problems else "no time service has set the clock"
+        found = "the clock is synchronised" if not problems else "NTP has not synchronized the clock"
         return checked("clocks", found, problems)
     difference_s = measured.clocks_s[by_time[-1]] - measured.clocks_s[by_time[0]]
     if difference_s > LARGEST_DIFFERENCE_S:

@@ -142,7 +142,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "not_allowed": Message(
         "this request needs the role {role}, but {caller} has the role {present}",
-        cause="A viewer can only read, an operator can also control groups and nodes, and an administrator can "
+        cause="A viewer can only read, an operator can also manage groups and nodes, and an administrator can "
         "do everything.",
         remedy="ask an administrator to do this, or to give you the role {role}. Root on a node may do everything",
         status=403,

@@ -10,10 +10,10 @@ _NEW_CERTIFICATE: Final = "an administrator can issue a new certificate: quorate
 
 PROBLEMS: Final[Messages] = {
     "authorities_expire": Message(
-        "the certificate authorities of the cluster expire on {at}",
-        cause="After this day, nodes and users could not connect any more. The authorities must be replaced some years "
-        "earlier, because the certificates that they have signed end with them.",
-        remedy="replace the authorities; the groups continue to run: quorate cluster replace-keys --wait",
+        "the CA certificates of the cluster expire on {at}",
+        cause="After this day, nodes and users could not connect any more. The CAs must be replaced some years "
+        "earlier, because the certificates that they have signed expire with them.",
+        remedy="replace the CAs; the groups continue to run: quorate cluster replace-keys --wait",
     ),
     "certificate_days": Message(
         "a certificate cannot be valid for {days} days",

@@ -10,13 +10,13 @@ PROBLEMS: Final[Messages] = {
     "check_needs_root": Message(
         "this user cannot make the machine on which the resource type {type} would run",
         cause="With --lab, the type runs on a machine of a lab with its own network and processes. Only root can make "
-        "such a machine, and control groups of version 2 must be mounted.",
+        "such a machine, and cgroup v2 must be mounted.",
         remedy="run the command with sudo and outside a container, or without --lab",
     ),
     "control_groups_missing": Message(
-        "control groups of version 2 are not mounted, or not writable",
-        cause="A lab with namespaces keeps the processes of each machine in a control group.",
-        remedy="mount control groups of version 2, or create the lab without namespaces: quorate lab up --loopback",
+        "cgroup v2 is not mounted, or not writable",
+        cause="A lab with namespaces keeps the processes of each machine in a cgroup.",
+        remedy="mount cgroup v2, or create the lab without namespaces: quorate lab up --loopback",
     ),
     "demo_without_namespaces": Message(
         "the demo with services cannot start machines with systemd, because {reason}",
@@ -77,7 +77,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_name_form": Message(
         "{name} is not a valid name for a lab",
-        cause="The name becomes a part of the names of directories and control groups.",
+        cause="The name becomes a part of the names of directories and cgroups.",
         remedy="use at most 20 characters (a-z, 0-9 and -), and begin with a letter",
     ),
     "lab_not_deleted": Message(

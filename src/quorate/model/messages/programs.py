@@ -30,7 +30,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "etcd_not_executable": Message(
         "{file} cannot be executed, but is set as the etcd binary",
-        cause="The file is missing, is not executable, or is for another type of processor.",
+        cause="The file is missing, is not executable, or is for another CPU architecture.",
         remedy="install etcd, or correct the path (QUORATE_ETCD, or etcd in node.toml)",
     ),
     "node_file_unsafe": Message(

@@ -215,8 +215,8 @@ PROBLEMS: Final[Messages] = {
         remedy="try again in a few seconds, or open the console of another node",
     ),
     "no_cluster_here": Message(
-        "no daemon runs on this machine ({socket} is missing), and no profile is saved",
-        cause="A command uses the daemon of this machine, or a saved profile with the address of a cluster.",
+        "no daemon runs on this machine ({socket} is missing), and no context is saved",
+        cause="A command uses the daemon of this machine, or a context with the address of a cluster.",
         remedy="run the command as root on a node, make this machine a node (quorate cluster create, or quorate node "
         "join), or give the address of a node: --endpoint https://ADDRESS:7400",
     ),
@@ -244,22 +244,22 @@ PROBLEMS: Final[Messages] = {
     "service_not_answering": Message(
         "the daemon of this node does not answer ({problem}); the other nodes may still work",
         cause="The node is stopped, or its daemon has exited or hangs. Other nodes accept a command from this machine "
-        "only with a saved profile and --endpoint. Nothing was changed.",
+        "only with a context and --endpoint. Nothing was changed.",
         remedy="run the command on another node. To see if this node runs: quorate node state. To start it: systemctl "
         "start quorate. If it runs, it restarts its daemon by itself; its log says why: journalctl -u quorate",
     ),
     "server_key_unknown": Message(
-        "{endpoint} answers, but the saved profile does not know the key of this machine",
-        cause="A profile knows the nodes that the cluster had when the profile was last used. The profile of the user "
+        "{endpoint} answers, but the context does not know the key of this machine",
+        cause="A context knows the nodes that the cluster had when the context was last used. The context of the user "
         "who created the cluster knows only the first node. A program that connects to a node learns the keys of all "
         "nodes.",
-        remedy="use this profile once where it reaches a node that it knows; or get a new profile: quorate user "
+        remedy="use this context once where it reaches a node that it knows; or get a new context: quorate user "
         "certificate NAME --role ROLE. If the machine is no node of your cluster, correct the endpoint",
     ),
     "no_credentials": Message(
-        "there is no saved profile with a certificate for {endpoint}",
+        "there is no context with a certificate for {endpoint}",
         cause="A node answers only to a client with a certificate of the cluster.",
-        remedy="copy a profile with a certificate into {folder}",
+        remedy="copy a context with a certificate into {folder}",
     ),
     "no_node_answers": Message(
         "no node answers: {problems}",
@@ -293,9 +293,9 @@ PROBLEMS: Final[Messages] = {
         remedy="set the parameter to 0 or a larger number of seconds",
     ),
     "profile_damaged": Message(
-        "a saved profile is damaged: {problem}",
-        cause="The profile has the addresses of a cluster and the certificate of this user.",
-        remedy="restore this profile from a copy, or delete it",
+        "a context is damaged: {problem}",
+        cause="The context has the addresses of a cluster and the certificate of this user.",
+        remedy="restore this context from a copy, or delete it",
     ),
     "reason_too_long": Message(
         "the reason has {length} characters, but at most {most} are allowed",
@@ -365,15 +365,15 @@ PROBLEMS: Final[Messages] = {
         remedy="see all paths and methods of the API in /v1/openapi.json",
     ),
     "saved_profile_unknown": Message(
-        "there is no saved profile {profile}",
-        cause="The variable QUORATE_PROFILE names the saved profile that the client should use.",
-        remedy="the saved profiles are: {known}",
+        "there is no context {profile}",
+        cause="The variable QUORATE_PROFILE names the context that the client should use.",
+        remedy="the contexts are: {known}",
     ),
     "several_profiles": Message(
-        "several profiles are saved, and none is chosen",
-        cause="A client on a machine without a node needs a saved profile. If several profiles fit, the client "
+        "several contexts are saved, and none is chosen",
+        cause="A client on a machine without a node needs a context. If several contexts fit, the client "
         "does not choose one.",
-        remedy="choose a profile with the variable QUORATE_PROFILE: {known}",
+        remedy="choose a context with the variable QUORATE_PROFILE: {known}",
     ),
     "text_too_long": Message(
         "the answer is too long to be sent as text",
@@ -390,7 +390,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "token_must_wait": Message(
         "no token can be created while the keys that all nodes share are being replaced",
-        cause="A token names the certificate authority of the cluster, and this authority is about to be replaced.",
+        cause="A token names the CA of the cluster, and this CA is about to be replaced.",
         remedy="try again in a few seconds",
     ),
     "token_outdated": Message(

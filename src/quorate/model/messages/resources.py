@@ -148,7 +148,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "address_on_no_node": Message(
         "nothing was created, because {finding}",
-        cause="A node can have a service address only if one of its network interfaces is in the same subnet.",
+        cause="A node can have a virtual IP only if one of its network interfaces is in the same subnet.",
         remedy="give an address in a subnet of the nodes: quorate network list and ip address show them",
     ),
     "runs_already": Message(

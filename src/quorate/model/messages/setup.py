@@ -183,8 +183,8 @@ PROBLEMS: Final[Messages] = {
         remedy="use one of these names: {names}",
     ),
     "profile_not_saved": Message(
-        "the administrator's profile could not be saved: {problem}",
-        cause="With this profile, an administrator can use the cluster from another machine.",
+        "the administrator's context could not be saved: {problem}",
+        cause="With this context, an administrator can use the cluster from another machine.",
         remedy="the cluster was created anyway; use it from this machine as root",
     ),
     "replica_damaged": Message(

@@ -20,17 +20,17 @@ PROBLEMS: Final[Messages] = {
         remedy="end this program, or use ssh instead: quorate validate HOST...",
     ),
     "validation_clock_not_synchronised": Message(
-        "nothing keeps the clock of {machine} right",
-        cause="The kernel reports that no time service has set the clock. In the end, certificates and tokens would "
+        "NTP is not running on {machine}",
+        cause="The kernel reports that NTP has not synchronized the clock. In the end, certificates and tokens would "
         "seem to be invalid, and the times in logs would not fit together.",
-        remedy="install a time service on {machine}: apt install systemd-timesyncd; in a virtual machine, the host can "
+        remedy="install an NTP client on {machine}: apt install systemd-timesyncd; in a virtual machine, the host can "
         "set the clock instead. `timedatectl` shows if the clock is synchronised",
     ),
     "validation_clocks_differ": Message(
         "the clock of {ahead} is {seconds} s ahead of the clock of {behind}",
         cause="The two clocks were read at the same time. Leases do not depend on the time of day. But a machine "
         "cannot join if its clock is wrong by a day, and the times in logs do not fit together.",
-        remedy="let a time service set both clocks: timedatectl set-ntp true",
+        remedy="synchronize both clocks with NTP: timedatectl set-ntp true",
     ),
     "validation_disk_slow": Message(
         "the disk of {machine} needs {time_ms} ms until a small write is durable; more than {limit_ms} ms is too slow",

@@ -58,7 +58,7 @@ DESCRIPTIONS: Final = {
     "fence_agents": "Directory of the fence agents. This node runs no fence agent from another directory.",
     "realtime_priority": "Real-time priority of the sentinel. 0: none.",
     "lock_memory": "Lock the sentinel's memory, so that the kernel does not swap it out.",
-    "address_guard": "Let the kernel block service addresses when this node may no longer run them (root, nftables).",
+    "address_guard": "Let the kernel block virtual IPs when this node may no longer run them (root, nftables).",
     "manage_fabric": "Add this node's fabric address, and the routes to the fabric addresses of other nodes (root).",
     "link_wait_s": (
         "Longest wait, in seconds, for network links after a start, before this node forms a cluster. 0: none."

@@ -189,7 +189,7 @@ class Freezer:
     def _require_nothing_outside(self, inside: set[int]) -> None:
         """Raise CannotSuspend if a frozen process has a child in another control group, for example after `su`."""
         if left := next(filter(self._runs_outside, children_of(inside)), None):
-            raise CannotSuspend(f"process {left} has left the control group of its resource")
+            raise CannotSuspend(f"process {left} has left the cgroup of its resource")
 
     def _runs_outside(self, pid: int) -> bool:
         folder = control_groups.folder_of_process(pid)

@@ -84,10 +84,10 @@ class NodeProcesses:
             groups = self.children.groups = divide_group()
         except NotDivided as why:
             self.cannot_suspend = str(why)
-            log(f"no group can be suspended, and the daemon and etcd have no processor weight: {why}")
+            log(f"no group can be suspended, and the daemon and etcd have no CPU weight: {why}")
             return None
         if not groups.has_weights:
-            log(f"the daemon and etcd have no processor weight: {groups.top} does not have the controller for it")
+            log(f"the daemon and etcd have no CPU weight: {groups.top} does not have the controller for it")
         if not (groups.resources / "cgroup.kill").exists():
             self.cannot_suspend = "the kernel is older than Linux 5.14"
         return None if self.cannot_suspend else groups.resources

@@ -82,17 +82,17 @@ def divide_group() -> NodeGroups:
     already divided the group. Raises NotDivided.
     """
     if not (name := control_group_of()):
-        raise NotDivided("this kernel does not have control groups of version 2")
+        raise NotDivided("this kernel does not have cgroup v2")
     own = control_group_folder(name)
     if own.name == NODE and NodeGroups(own.parent).hosts.is_dir():
         return NodeGroups(own.parent)
     if not is_delegated(own):
-        raise NotDivided(f"the control group {own} is not delegated to this node")
+        raise NotDivided(f"the cgroup {own} is not delegated to this node")
     groups = NodeGroups(own)
     try:
         offered = (own / "cgroup.controllers").read_text().split()
         if (own / "cgroup.procs").read_text().split() != [str(os.getpid())]:
-            raise NotDivided(f"the control group {own} also has other processes")
+            raise NotDivided(f"the cgroup {own} also has other processes")
         for group in (groups.node, groups.resources, groups.hosts, groups.tools):
             group.mkdir(exist_ok=True)
         (groups.node / "cgroup.procs").write_text("0")
@@ -102,7 +102,7 @@ def divide_group() -> NodeGroups:
             (groups.node / "cpu.weight").write_text(str(NODE_WEIGHT))
             (groups.resources / "cpu.weight").write_text(str(RESOURCES_WEIGHT))
     except OSError as problem:
-        raise NotDivided(f"the control group {own} cannot be divided: {problem.strerror}") from problem
+        raise NotDivided(f"the cgroup {own} cannot be divided: {problem.strerror}") from problem
     return groups
 
 

@@ -108,7 +108,7 @@ class HostedUnits(Units):
         if not form.needs_stop and _has_left(status):
             await self.stop(unit)  # systemd knows the main process, and ends it
             raise UnitMissing(
-                f"the program of {unit} has left the control group of the unit, probably through su; "
+                f"the program of {unit} has left the cgroup of the unit, probably through su; "
                 "set User= in the unit instead"
             )
         if not form.needs_stop and not status.has_watchdog:
