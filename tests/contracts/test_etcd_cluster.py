@@ -137,7 +137,7 @@ async def test_watch_leaves_a_member_as_soon_as_its_node_is_silent(three: EtcdMe
             assert (await anext(messages)).created
             three.pause("a")
             asyncio.get_running_loop().call_soon(etcd_client.use, urls, urls[:1])
-            with pytest.raises(NoAnswer, match="silent"):
+            with pytest.raises(NoAnswer, match="unreachable"):
                 await anext(messages)
         three.resume("a")
 

@@ -119,7 +119,7 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     assert advice.what == "node n2 heard no other node for 4.0 s (once in 30 days); a lease of 6 s would outlast that"
 
 
-@pytest.mark.parametrize(("stalled_at", "advised"), [(0.0, "heard no other node for 4.0 s"), (9.0, "stood still")])
+@pytest.mark.parametrize(("stalled_at", "advised"), [(0.0, "heard no other node for 4.0 s"), (9.0, "stalled")])
 def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float, advised: str) -> None:
     """A machine that stood still has heard nobody either, but the networks were not silent."""
     cluster = with_groups()
@@ -142,6 +142,6 @@ def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() ->
         lapses.note(replace(REPORT, stalled_at=float(at), stalled_s=stalled_s), WALL_S + at)
     written(cluster, lapses, 5.0)
     (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
-    assert advice.what.startswith("node n2 stood still for 2.4 s (the longest of 2 times in 30 days); a lease of 4 s")
+    assert advice.what.startswith("node n2 stalled for 2.4 s (the longest of 2 times in 30 days); a lease of 4 s")
     assert lease_advice(cluster.view, WIDE, WALL_S + 20) == []
     assert lease_advice(cluster.view, DEFAULT, WALL_S + 20 + PAUSES_KEPT_S) == []

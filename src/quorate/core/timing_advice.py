@@ -88,7 +88,7 @@ def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Pro
             "lease_too_short_for_pauses",
             where=f"node.{node_name(view, node)}",
             node=node_name(view, node),
-            pause="stood still" if kind == "stall" else "heard no other node",
+            pause="stalled" if kind == "stall" else "heard no other node",
             longest=f"{max(lengths_s):.1f}",
             times="once" if len(lengths_s) == 1 else f"the longest of {len(lengths_s)} times",
             lease=lease_s,

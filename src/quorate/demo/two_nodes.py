@@ -56,7 +56,7 @@ class TwoNodes(WebServerDemo):
             changes=False,
         )
         self.wait_until_all_vote()
-        self.step("one of the two networks is cut", lambda: lab.cut(1, 2, networks=["a"]), limit_ms=0.0, changes=False)
+        self.step("one of the two networks fails", lambda: lab.cut(1, 2, networks=["a"]), limit_ms=0.0, changes=False)
         lab.heal()
         names = {m.name for m in lab.plan.node_machines}
         self.check("both nodes stay up", held=self.up() == names)

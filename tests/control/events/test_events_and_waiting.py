@@ -55,14 +55,14 @@ async def test_events_describe_a_failover_in_sentences_with_reasons(world: NodeI
     await world.assign("web", 2, number=2, cause="node_lost", reasons=reasons, former=1)
     await world.report_states("web", {"site": "online"})
     assert newest_events(world, 5) == [
-        ("node_down", "node1 is down: it was silent until its lease expired"),
+        ("node_down", "node1 is down: it was unreachable until its lease expired"),
         ("membership_changed", "nodes that are up now: node2, node3"),
         ("coordinator_changed", "node2 is the coordinator now (epoch 2)"),
         ("group_assigned", "group web is assigned to node2: the previous owner failed"),
         ("resource_state", "resource site is online on node2"),
     ]
     assert world.recent_events(2)[0].reasons == (
-        "the owner, node1, is no longer in the cluster (it was silent until its lease expired)",
+        "the owner, node1, is no longer in the cluster (it was unreachable until its lease expired)",
         "node2 has the fewest groups",
     )
 

@@ -138,7 +138,7 @@ def test_node_that_is_down_explains_the_proof_of_its_loss() -> None:
     cluster = running()
     cluster.member(2, up=False)
     found = node(cluster, 2)
-    assert found.why_so == ("it was silent until its lease expired",)
+    assert found.why_so == ("it was unreachable until its lease expired",)
     assert not found.elsewhere, "the state of the node is not repeated for each group"
 
 

@@ -82,7 +82,7 @@ def test_group_stops_waiting_after_a_better_proof_or_a_restart_of_its_node() -> 
 def test_explanation_names_the_missing_proof_and_the_command_that_helps() -> None:
     told = explain_group(lost().view, "g", DecisionTime(1000.0))
     assert any("the group requires the proof 'fenced'" in why for why in told.why_not_running)
-    assert any("known about n3: it was silent" in why for why in told.why_not_running)
+    assert any("known about n3: it was unreachable" in why for why in told.why_not_running)
     assert any("quorate node confirm-off n3" in words for words in told.what_would_help)
 
 

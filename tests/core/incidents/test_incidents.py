@@ -93,12 +93,13 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
         500,
     )
     assert incident.sentence == (
-        "node n2 failed (it was silent until its lease expired); group g is online on node n1, 1.76 s after the failure"
+        "node n2 failed (it was unreachable until its lease expired); group g is online on node n1, 1.76 s after the "
+        "failure"
     )
     assert told(incident) == [
         (0, "n2", "sends its last heartbeat"),
         (500, "n1", "suspects node n2"),
-        (1250, "n2", "is declared down: it was silent until its lease expired"),
+        (1250, "n2", "is declared down: it was unreachable until its lease expired"),
         (1260, "n1", "becomes the owner of group g"),
         (1760, "n1", "group g is online"),
     ]
@@ -155,7 +156,7 @@ def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_node
         back = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
         cluster.put(keys.fact(node, "lapses"), LapsesFact(resumption=replace(back, killed=("g",) * (node == 2))))
         seen.see(80.5, [keys.fact(node, "lapses")])
-    assert seen.one().sentence.startswith("all networks were silent for 71.0 s; group g is online on node ")
+    assert seen.one().sentence.startswith("all networks were down for 71.0 s; group g is online on node ")
     assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_limit_s") in told(seen.one())
 
 
@@ -223,7 +224,7 @@ def test_loss_of_a_node_without_groups_is_an_incident_that_ends_at_once() -> Non
     seen = Watched()
     seen.down(3, 1.0)
     assert seen.one().sentence.startswith(
-        "node n3 failed (it was silent until its lease expired); no group was affected"
+        "node n3 failed (it was unreachable until its lease expired); no group was affected"
     )
 
 

@@ -240,7 +240,7 @@ class EtcdClient:
                 finally:
                     self._waits.pop(wait, None)
         except TimeoutError as ended:
-            raise NoAnswer("the node of this endpoint is silent") from ended
+            raise NoAnswer("the node of this endpoint is unreachable") from ended
 
     # Members and maintenance
 

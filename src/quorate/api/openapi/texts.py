@@ -49,7 +49,7 @@ TAGS: Final = (
     _tag("changes", "Several changes that are made as one, and operations that are under way.", "operations"),
     _tag("quorum", "Which part of the cluster may go on after a failure."),
     _tag("networks", "Networks, network interfaces, and the paths between nodes.", "interfaces", "paths"),
-    _tag("fence", "Fence devices, which switch silent nodes off."),
+    _tag("fence", "Fence devices, which power off unreachable nodes."),
     _tag("checks", "What every node tests about itself, so that groups leave failing nodes."),
     _tag("alerts", "Messages about problems, and who gets them.", "alert-receivers"),
     _tag("forecast", "What would happen after a failure, and drills.", "what-if", "drills"),

@@ -283,7 +283,7 @@ def _obstacles(
             remedies += steps_to_bring_node_up(view, assignment.owner, placement_state.wall_s)
         return sentences, [*remedies, "repair the networks, or start the other nodes"]
     if member.record.suspicion is not None and not member.record.suspicion.must_leave:
-        sentences.append(f"its node {owner} is silent; another node takes over when the lease has expired")
+        sentences.append(f"its node {owner} is unreachable; another node takes over when the lease has expired")
         remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
         if view.authority.expulsions_left == 0:
             sentences.append(

@@ -233,7 +233,7 @@ class OpenIncident:
             without_s = max(one.suspended_ms for one in self.resumed.values()) / 1000
             return f"{_nodes(view, nodes)} had no lease for {without_s:.1f} s"
         of = "" if len(nodes) > 1 and view.authority.up().keys() <= set(nodes) else f" of {_nodes(view, nodes)}"
-        return f"all networks{of} were silent for {silent_ms / 1000:.1f} s"
+        return f"all networks{of} were down for {silent_ms / 1000:.1f} s"
 
 
 def _nodes(view: ClusterView, nodes: list[int]) -> str:

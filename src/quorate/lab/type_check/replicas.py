@@ -160,8 +160,8 @@ class ReplicaTrial:
         self.failures = {
             "the group moves": self._move,
             "the primary loses power": self._power_loss,
-            "the primary is cut off from the other nodes": self._cut,
-            "the primary stands still, and wakes up beside the next one": self._freeze,
+            "the primary is partitioned from the other nodes": self._cut,
+            "the primary stalls, and wakes up beside the next one": self._freeze,
             "the processes of the primary are killed": self._kill,
             "a replica loses power": self._loss_of_replica,
             "two nodes lose power, and return in any order": self._loss_of_two,

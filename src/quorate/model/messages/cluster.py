@@ -263,7 +263,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_still_up": Message(
         "{node!n} has not left the cluster yet, so its groups may still run",
-        cause="The command stopped waiting, because its time was over. The node continues to stop.",
+        cause="The command stopped waiting, because it timed out. The node continues to stop.",
         remedy="check on the machine of this node if it still runs: quorate node state",
     ),
     "not_own_certificate": Message(
@@ -340,7 +340,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "takeover_changes": Message(
         "the takeover of a lost node's groups then takes up to {new} s instead of {former} s",
-        cause="Other nodes wait for the end of the lease of a lost node. The change stops and moves no group.",
+        cause="Other nodes wait until the lease of a lost node expires. The change stops and moves no group.",
         remedy="see the timings in force: quorate status",
     ),
     "timings_impossible": Message(

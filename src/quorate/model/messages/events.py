@@ -252,7 +252,7 @@ STEPS: Final[Messages] = {
     ),
     "no_authority": Message(
         "may run no resources any more",
-        cause="The incident began when the lease of the node was over. Then the node ended its resources.",
+        cause="The incident began when the lease of the node expired. Then the node ended its resources.",
     ),
     "online": Message("group {group} is online", cause="The group has recovered from the failure."),
     "proved": Message(

@@ -162,12 +162,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "restart_unfinished": Message(
         "the {step:STEP} goes on in the cluster, but no further step of the restart of group {group} will begin",
-        cause="The command was interrupted, or its time was over. The command starts each step, not the cluster.",
+        cause="The command was interrupted, or it timed out. The command starts each step, not the cluster.",
         remedy="{steps:wait until this step has ended, then run the commands for the remaining steps}",
     ),
     "replica_request_goes_on": Message(
         "the cluster goes on with the replica on {node!n}; now it is {state}",
-        cause="The time of the command was over before the replica had restarted, or had finished its resync.",
+        cause="The command timed out before the replica had restarted, or had finished its resync.",
         remedy="see how far it is: quorate replica list {group!q}",
     ),
     "replica_request_interrupted": Message(
@@ -269,8 +269,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "former_primary_may_run": Message(
         "nothing proves that the former primary of group {group} on {node!n} has ended",
-        cause="The node is only silent. If it wakes up, its primary could acknowledge more changes, and all of them "
-        "would be lost.",
+        cause="The node is only unreachable. If it wakes up, its primary could acknowledge more changes, and all of "
+        "them would be lost.",
         remedy="start {node!n}; or, if its machine is certainly off: quorate node confirm-off {node!q}, and then "
         "repeat this command",
         status=409,

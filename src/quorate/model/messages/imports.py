@@ -153,7 +153,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_group_order": Message(
         "{name} is weaker or stricter now: group {group} waits for group {other} when it starts, and does nothing else",
-        cause="A group waits for the other one until group_dependency_timeout_s is over, and then starts anyway. It "
+        cause="A group waits for the other one until group_dependency_timeout_s has passed, and then starts anyway. It "
         "does not stop or restart with the other group.",
         remedy="if {group} cannot work without {other}, put their resources into one group, with depends_on",
     ),
@@ -181,7 +181,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_majority": Message(
         "the addresses will run only while a majority of the nodes is up",
-        cause="With keepalived, the last machine takes the addresses, even if it is only cut off from the others.",
+        cause="With keepalived, the last machine takes the addresses, even if it is only partitioned from the others.",
         remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
     ),
     "import_migration": Message(
@@ -197,8 +197,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_monitor_limit": Message(
         "the timeout of the monitor operation of resource {name} was not carried over",
-        cause="Only OCF agents have a time limit for monitor. The other types make their health checks themselves.",
-        remedy="usually nothing is necessary. To check the service with a time limit, add health_check and "
+        cause="Only OCF agents have a timeout for monitor. The other types make their health checks themselves.",
+        remedy="usually nothing is necessary. To check the service with a timeout, add health_check and "
         "health_check_timeout_ms",
     ),
     "import_mount_options": Message(
@@ -267,7 +267,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_proof_needed": Message(
         "Pacemaker did not fence, but some groups may wait for proof that a lost node is off",
-        cause="Disks, virtual machines, and some units and agents can go on when the lease of their node is over.",
+        cause="Disks, virtual machines, and some units and agents can go on after the lease of their node has expired.",
         remedy="add fence devices or watchdogs. This command names the groups that need them: quorate status",
     ),
     "import_property_missing": Message(
@@ -384,8 +384,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_unfenced": Message(
         "Pacemaker fenced a lost node before a failover, but no fence device was carried over for {nodes}",
-        cause="Without a device, groups start elsewhere when the lease is over. Groups with disks, for example, wait "
-        "for a watchdog or a person.",
+        cause="Without a device, groups start elsewhere when the lease has expired. Groups with disks, for example, "
+        "wait for a watchdog or a person.",
         remedy="add fence devices, and give groups that must wait for them required_proof: fenced",
     ),
     "import_value": Message(

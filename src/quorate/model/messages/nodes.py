@@ -32,7 +32,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "drill_fences_node": Message(
         "a fence device would switch {node!n} off during the drill",
-        cause="The other nodes fence a node that is silent, and the machine could stay off.",
+        cause="The other nodes fence a node that is unreachable, and the machine could stay off.",
         remedy="use quorate drill drain {node!q} instead; test the device with quorate fence test",
     ),
     "drill_group_not_online": Message(
@@ -253,7 +253,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_not_suspected": Message(
         "{node!n} is up, and no node suspects that it has failed",
-        cause="Only a node that has become silent can be confirmed to be off.",
+        cause="Only a node that has become unreachable can be confirmed to be off.",
         remedy="to take the node out of service: quorate node drain {node!q}, then quorate node stop {node!q}",
         status=409,
     ),

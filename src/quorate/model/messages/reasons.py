@@ -515,7 +515,7 @@ REASONS: Final[Messages] = {
         cause="All groups outside a global group set wait for that set, at most for `group_dependency_timeout_s`.",
     ),
     "target_silent": Message(
-        "{node} would get the group, but is silent",
+        "{node} would get the group, but is unreachable",
         cause="The group waits some seconds, until this node is heard again or is declared down.",
     ),
     "waits_for_node": Message(
@@ -617,13 +617,13 @@ PROOFS: Final[Messages] = {
     "evicted": Message("it was evicted", cause="The cluster has removed the node for good."),
     "fenced": Message("it was fenced", cause="A fence device reported that the node is off."),
     "lease_over": Message(
-        "it was silent until its lease expired",
+        "it was unreachable until its lease expired",
         cause="A node without a valid lease stops all its resources by itself.",
     ),
     "released": Message("it reported that it stopped everything", cause="The node was stopped cleanly."),
     "replaced": Message("it came back as a new incarnation", cause="The node is up again after a restart."),
     "watchdog": Message(
-        "it was silent until its lease expired and its watchdog must have reset it",
+        "it was unreachable until its lease expired and its watchdog must have reset it",
         cause="The node has an armed watchdog, which resets the node if its sentinel hangs.",
     ),
 }

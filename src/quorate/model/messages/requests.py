@@ -143,7 +143,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "group_not_ready": Message(
         "group {group} is not ready yet: {reason}",
-        cause="The change was made, but the time of the command was over before it took effect. The cluster goes on.",
+        cause="The change was made, but the command timed out before it took effect. The cluster goes on.",
         remedy="{steps:see what helps: quorate explain group GROUP}",
     ),
     "group_does_not_run": Message(

@@ -8,7 +8,7 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "cannot_adopt": Message(
-        "{type} cannot adopt a running program, because the program would not stop when the node's lease ends",
+        "{type} cannot adopt a running program, because the program would not stop when the node's lease expires",
         cause="With `already_running_action` `adopt`, a resource takes over a program that already runs. Then the "
         "program must stop when the node loses the cluster, and this type cannot ensure that.",
         remedy="set already_running_action to restart or fail",

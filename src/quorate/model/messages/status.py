@@ -101,9 +101,9 @@ PROBLEMS: Final[Messages] = {
         remedy="choose with `quorate cluster set`: {long}, or {short}",
     ),
     "lease_too_short_for_pauses": Message(
-        "{node!n} {pause:stood still} for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
+        "{node!n} {pause:stalled} for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
         cause="Snapshots, live migrations and swapping stop a machine, and other nodes take its groups after its "
-        "lease. If the networks are silent, groups that cannot be suspended end with the lease.",
+        "lease. In a network outage, groups that cannot be suspended are killed when the lease expires.",
         remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
     ),
     "member_timings_wait": Message(

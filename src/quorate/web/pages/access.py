@@ -115,7 +115,7 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
             Field("agent", "Fence agent", agent, hint="must be installed on every node", suggestions=_AGENTS),
             Field("parameters", "Parameters", text, hint="such as ip=10.0.0.12 username=admin", is_long=True),
             Field("password", "Password", secrets.get("password", ""), hint=stored, is_secret=True),
-            Field("action", "If a node is silent", action, _ACTIONS),
+            Field("action", "If a node is unreachable", action, _ACTIONS),
             *(
                 Field(PLUG + node, f"Plug of {node}", plug, hint="empty: not connected", section="Nodes")
                 for node, plug in typed.items()

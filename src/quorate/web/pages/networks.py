@@ -169,7 +169,7 @@ def _in_words(path: PathView, found: PathMatrix) -> OnePath:
         meaning = "The two nodes have no other network without losses. If this gets worse, one of them may be expelled."
     facts = [("What it means", meaning)]
     if path.silence_limit_ms:
-        facts.insert(0, ("Counts as lost after", f"{path.silence_limit_ms} ms of silence"))
+        facts.insert(0, ("Counts as lost after", f"{path.silence_limit_ms} ms without heartbeats"))
     if path.round_trip_us >= 0:
         facts.insert(0, ("Round trip", f"{path.round_trip_us / 1000:.2f} ms"))
     if path.measured:
