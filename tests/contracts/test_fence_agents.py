@@ -80,7 +80,7 @@ async def test_missing_fence_agent_gives_a_message_and_no_exit_status(world: Wor
 async def test_fence_agent_that_hangs_is_killed_with_its_child_process(tmp_path: Path) -> None:
     world = Real(tmp_path)
     answer = await world.agents.call(world.name, {**world.inputs, "how": "hang", "action": "off"}, 2.0)
-    assert answer == AgentAnswer(None, "the fence agent did not end within 2 s and was killed")
+    assert answer == AgentAnswer(None, "the fence agent did not exit within 2 s and was killed")
     child = int((tmp_path / "child").read_text())
     assert _ends(child)
 

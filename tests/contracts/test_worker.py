@@ -134,7 +134,7 @@ async def test_worker_survives_a_short_job_whose_caller_has_left(process: Worker
 async def test_worker_is_replaced_after_its_memory_limit_and_after_a_kill(process: WorkerProcess) -> None:
     with pytest.raises(Refused, match="200 MiB of memory"):
         await process.run(os.urandom, 300 << 20)
-    with pytest.raises(Refused, match="ended with status -9"):
+    with pytest.raises(Refused, match="exited with status -9"):
         await process.run(signal.raise_signal, signal.SIGKILL)
     assert await process.run(abs, -1) == 1
 

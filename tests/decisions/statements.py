@@ -314,7 +314,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     # nodes
     r"{N} is up": lambda t, n: t.is_up(n),
     r"^{N} is down": lambda t, n: not t.is_joining(n),
-    r"(?:{N} is down|has lost its node {N}|it has ended on node {N}|known about {N})": lambda t, *ns: (
+    r"(?:{N} is down|has lost its node {N}|it has stopped on node {N}|known about {N})": lambda t, *ns: (
         not t.is_up("".join(ns))
     ),
     r"{N} was down": lambda t, n: t.times("lost", n) or t.times("shut down", n),

@@ -232,7 +232,7 @@ def test_neither_su_in_a_script_nor_a_later_settings_file_lets_a_unit_outlive_th
         until("another node runs it", lambda: bool(where(lab, "pgrep -xf 'sleep 86425'", (1, 2))), LIMIT_S)
         check_one_owner([pid for pid in processes(lab, b"sleep\x0086425") if can_run(pid)])
         lab.heal()
-        until("it has ended on node3", lambda: not processes(lab, b"sleep\x0086425"), LIMIT_S)
+        until("it has stopped on node3", lambda: not processes(lab, b"sleep\x0086425"), LIMIT_S)
         check_one_owner(where(lab, "systemctl is-active legacy", (3,)))
 
 

@@ -110,7 +110,7 @@ def test_unit_that_crashes_is_restarted_by_the_cluster_and_not_by_systemd(lab: L
     )
     assert output(lab, "systemctl", "show", "--value", "-p", "NRestarts", "clock", on=here) == "0"
     explained = quorate_output(lab, 1, "explain", "resource", "clock")
-    assert "clock.service has ended: result signal" in explained
+    assert "clock.service has stopped: result signal" in explained
 
 
 def test_unit_that_crashes_during_its_reload_is_restarted(lab: Lab) -> None:

@@ -74,8 +74,8 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServiceEnd]:
         ("looks_alive raises", "online", ""),
         ("is_alive returns nothing", "failed", "is_alive returned None, and not True or False"),
         ("is_alive raises_cancelled", "failed", "is_alive raised CancelledError()"),
-        ("offline ends_python", "offline", "ended by force, because it did not stop: offline raised SystemExit"),
-        ("terminate ends_python", "offline", "ended by force"),
+        ("offline ends_python", "offline", "killed, because it did not stop: offline raised SystemExit"),
+        ("terminate ends_python", "offline", "killed"),
     ],
 )
 def test_fault_in_a_type_has_a_defined_outcome_and_affects_no_other_resource(

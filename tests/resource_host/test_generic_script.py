@@ -129,7 +129,7 @@ def test_script_that_does_not_end_is_killed_at_its_time_limit(host: HostUnderTes
     slow = service_of(tmp_path, start_limit_ms=300)
     (tmp_path / "service").write_text("#!/bin/sh\n[ $1 != start ] || sleep 86400\n")
     service.send(slow, Online("r", 1))
-    assert "did not end in time" in service.state(ReportedState.FAILED).detail
+    assert "did not exit in time" in service.state(ReportedState.FAILED).detail
     assert processes_with("QUORATE_RESOURCE=r\0") == []
 
 

@@ -140,7 +140,7 @@ def test_resource_in_maintenance_does_not_fail_until_the_maintenance_ends(host: 
     assert begun.maintained
     (program,) = processes_with("QUORATE_RESOURCE=r\0")
     os.kill(program, signal.SIGKILL)
-    for words in ("ended by signal 9", "the thorough health check failed"):
+    for words in ("was killed by signal 9", "the thorough health check failed"):
         seen = service.until(lambda report, words=words: isinstance(report, State) and words in report.detail)  # type: ignore[misc]
         assert isinstance(seen, State)
         assert (seen.state, seen.maintained) == (ReportedState.ONLINE, True)

@@ -421,9 +421,9 @@ def test_resource_that_does_not_stop_is_killed_and_can_start_again(host: HostUnd
     service = host.connect()
     bring_online(service, open_misbehaving("WillNotEnd"))
     service.send(Offline("r", 1))
-    assert service.state(ReportedState.OFFLINE).detail.startswith("ended by force, because it did not stop")
+    assert service.state(ReportedState.OFFLINE).detail.startswith("killed, because it did not stop")
     assert processes_with("QUORATE_RESOURCE=r\0") == []
-    assert any(isinstance(r, LogRecord) and "ended by force" in r.text for r in service.seen)
+    assert any(isinstance(r, LogRecord) and "killed" in r.text for r in service.seen)
     bring_online(service, open_misbehaving("WillNotEnd"), token=2)
 
 

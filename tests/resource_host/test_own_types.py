@@ -120,7 +120,7 @@ class Own(ResourceType):
         ("import nothing_like_this", "ModuleNotFoundError: No module named 'nothing_like_this'"),
         ("def (", "SyntaxError"),
         ("raise SystemExit(0)", "SystemExit: 0"),
-        ("import os; os._exit(0)", "ended the process"),
+        ("import os; os._exit(0)", "terminated the process"),
         ("name = 'own'", "no resource type whose manifest has the name own"),
         (WRONG_KIND, "has a value of a wrong type"),
         ('print("x" * 5_000_000)', "no resource type whose manifest has the name own"),

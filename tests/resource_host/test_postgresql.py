@@ -429,7 +429,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
     for name, wrong, reason in (("settings", "work_mem=banana", '"work_mem": "banana"'), ("preload", "nil", '"nil"')):
         wrong_values = {"settings": [], "preload": [], name: [wrong]}
         change(first, **wrong_values)
-        with pytest.raises(ResourceFailed, match=f"ended during its start: .*{reason}"):
+        with pytest.raises(ResourceFailed, match=f"exited during its start: .*{reason}"):
             await replicas.promote(1, 1)
     for replica in (first, second):
         change(replica, settings=[], preload=[])

@@ -169,7 +169,7 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
             await asyncio.sleep(0.005)
     assert "the archive ends before the target; its last commit is from" in await problem(time_s=times[-1] + 3600)
     assert await interrupted == "the job was interrupted"
-    assert "no backup has ended before this time" in await problem(time_s=1.0)
+    assert "no backup has finished before this time" in await problem(time_s=1.0)
     assert "no backup other" in await problem(backup="other")
     assert "no such backup leads to this timeline" in await problem(timeline=7)
     file = sorted(repository.glob("archive/main/*/*/*-*"))[-4]

@@ -393,7 +393,7 @@ async def test_hanging_disk_is_noticed_although_the_server_answers(replicas: Rep
         try:
             await until(first._disk_check.fault, first)
             assert not await first.looks_alive()
-            with pytest.raises(ResourceFailed, match="hangs: a write has not ended within 1 s"):
+            with pytest.raises(ResourceFailed, match="hangs: a write has not finished within 1 s"):
                 await first.is_alive()
         finally:
             await execute("fsfreeze", "--unfreeze", str(disk))

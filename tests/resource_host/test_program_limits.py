@@ -81,7 +81,7 @@ def test_program_that_exceeds_its_memory_limit_fails_with_the_name_of_the_limit(
         assert reason in refused
         return
     failed = service.state(ReportedState.FAILED).detail
-    assert "ended by signal 9 after it had reached max_memory_mib=64" in failed
+    assert "was killed by signal 9 after it had reached max_memory_mib=64" in failed
 
 
 async def test_program_that_is_called_in_a_sandbox_has_its_limits(tmp_path: Path) -> None:

@@ -206,7 +206,7 @@ def test_crash_of_the_server_is_reported_at_once(node: Node, kind: str) -> None:
     main = next(pid for pid in servers if int(stat_fields(pid)[1]) not in servers)
     os.kill(main, signal.SIGKILL)
     assert (
-        node.service.state(ReportedState.FAILED).detail == "the server has ended; its messages are in the cluster log"
+        node.service.state(ReportedState.FAILED).detail == "the server has exited; its messages are in the cluster log"
     )
 
 

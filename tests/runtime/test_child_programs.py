@@ -53,7 +53,7 @@ def line() -> Iterator[LifeLine]:
 async def test_program_gets_large_input_and_returns_status_output_and_errors(run: Run) -> None:
     before = len(os.listdir("/proc/self/fd"))  # noqa: PTH208
     ended = await run(ChildProgram(("sh", "-c", "cat; echo bad >&2; exit 3"), limit_s=LONG_S, input=b"x" * 300_000))
-    assert ended == Ended(3, b"x" * 300_000, b"bad\n", "ended with status 3")
+    assert ended == Ended(3, b"x" * 300_000, b"bad\n", "exited with status 3")
     assert len(os.listdir("/proc/self/fd")) <= before  # noqa: PTH208
 
 
@@ -69,7 +69,7 @@ async def test_missing_program_raises_the_error_of_the_system(run: Run) -> None:
 @pytest.mark.parametrize("script", ["sleep 600", "exec >&- 2>&-; sleep 600", "while echo; do sleep 0.01; done"])
 async def test_program_is_killed_at_its_time_limit(run: Run, script: str) -> None:
     ended = await run(ChildProgram(("sh", "-c", script), limit_s=0.1))
-    assert (ended.status, ended.words) == (None, "did not end within 0.1 s")
+    assert (ended.status, ended.words) == (None, "did not exit within 0.1 s")
 
 
 @pytest.mark.parametrize("script", ["yes", "yes >&2"])
@@ -116,7 +116,7 @@ async def test_program_that_cannot_die_is_not_waited_for(tmp_path: Path) -> None
     made = await shell("truncate -s 4M disk; mkfs.ext4 -q disk; mkdir at; mount -o loop disk at; fsfreeze -f at")
     try:
         assert made.status == 0, made.errors
-        assert (await shell("echo > at/file", 0.3)).words == "did not end within 0.3 s"
+        assert (await shell("echo > at/file", 0.3)).words == "did not exit within 0.3 s"
     finally:
         await shell("fsfreeze -u at; umount --lazy at")
 

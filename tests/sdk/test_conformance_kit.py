@@ -146,7 +146,7 @@ def test_settings_of_a_built_in_type_have_a_field_for_every_property(
 
 async def test_program_that_ends_by_itself_is_reported_as_failed_at_once() -> None:
     outcome = await run_calls(GenericApplication, APPLICATION, World(), "open", "online", "lose")
-    assert outcome.failures == (("general", "the program ended by signal 9"),)
+    assert outcome.failures == (("general", "the program was killed by signal 9"),)
 
 
 async def test_error_of_a_failed_start_names_the_missing_program() -> None:

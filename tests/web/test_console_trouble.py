@@ -185,7 +185,7 @@ async def test_search_in_changes_waits_for_its_worker_and_shows_a_failure(admin:
         leap(2.1)
     assert "No change fits" not in await page
     worker.fails = True
-    assert "worker process of this node ended" in (await admin.http.get("/changes?text=web")).text
+    assert "worker process of this node exited" in (await admin.http.get("/changes?text=web")).text
 
 
 async def test_groups_are_at_risk_if_the_next_loss_costs_the_majority(admin: Browser) -> None:

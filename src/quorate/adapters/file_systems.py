@@ -243,7 +243,7 @@ def _program(process: Path) -> str:
     try:
         return (process / "comm").read_text().strip()
     except OSError:
-        return "a process that has ended"
+        return "a process that has exited"
 
 
 def _uses(process: Path, mount_number: int) -> bool:

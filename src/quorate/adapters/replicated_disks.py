@@ -75,7 +75,7 @@ def end_now(minor: int) -> None:
     else:
         problem = "its disk hangs" if drbd.is_given_up(minor, status) else _refusal("down", name)  # that would wait
     if not drbd.is_ended(minor):
-        raise OSError(errno.EBUSY, f"/dev/drbd{minor} cannot be ended: {problem}")
+        raise OSError(errno.EBUSY, f"/dev/drbd{minor} cannot be stopped: {problem}")
 
 
 def _refusal(*words: str) -> str:

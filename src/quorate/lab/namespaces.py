@@ -71,7 +71,7 @@ class Namespaces(SharedKernel):
         )
         output, errors = starting.communicate()  # both outputs close when the machine is ready or has failed
         if output.decode().strip() != first_process.READY:
-            why = " ".join(errors.decode().split()) or "its first process ended"
+            why = " ".join(errors.decode().split()) or "its init process exited"
             raise LabError("machine_not_started", machine=machine.name, problem=why)
         if machine.name == SWITCH:
             self._switch.build(self._networks)

@@ -131,7 +131,7 @@ def ask(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
             for request in ({"execute": "qmp_capabilities"}, {"execute": name, "arguments": arguments}):
                 monitor.sendall(json.dumps(request).encode())
                 answers = (line for line in map(json.loads, lines) if "return" in line or "error" in line)
-                answer = next(answers, {"error": {"desc": "QEMU has ended"}})
+                answer = next(answers, {"error": {"desc": "QEMU has exited"}})
     except OSError as problem:
         answer = {"error": {"desc": problem}}
     if "error" in answer:

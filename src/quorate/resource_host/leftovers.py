@@ -91,7 +91,7 @@ class Leftovers:
 
     def stop_after_crash(self, note: StartNote) -> asyncio.Task[None]:
         """Begin to stop a resource that a dead host has left. The task ends when the resource has stopped."""
-        self._show(note, channel.ReportedState.STOPPING, "ending: its resource host has ended")
+        self._show(note, channel.ReportedState.STOPPING, "ending: its resource host has exited")
         return start_task(self._stop_at_last(note), f"stop {note.spec.resource_id}")
 
     async def _stop_at_last(self, note: StartNote) -> None:
@@ -102,7 +102,7 @@ class Leftovers:
             except Exception as problem:  # noqa: BLE001 - a type may raise anything
                 self._show(note, channel.ReportedState.UNABLE_TO_STOP, readable(problem))
             await asyncio.sleep(STOP_AGAIN_S)
-        self._show(note, channel.ReportedState.FAILED, "its resource host has ended")
+        self._show(note, channel.ReportedState.FAILED, "its resource host has exited")
         del self.stopping[note.spec.resource_id]
 
     def _show(self, note: StartNote, state: channel.ReportedState, detail: str) -> None:

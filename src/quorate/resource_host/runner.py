@@ -417,7 +417,7 @@ class Runner:
                 instance.handle_event(phases.OfflineWanted(command.reason))
             case channel.Terminate():
                 instance.token = command.token
-                instance.handle_event(phases.EndWanted("ended by force on request"))
+                instance.handle_event(phases.EndWanted("killed on request"))
             case _ as unreachable:
                 assert_never(unreachable)
 

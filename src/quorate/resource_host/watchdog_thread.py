@@ -162,7 +162,7 @@ class WatchdogThread:
             _end(
                 EXIT_LEASE_OVER,
                 lambda: _print_error(
-                    f"the lease has expired, but these resources are not ended yet: {', '.join(sorted(over))}"
+                    f"the lease has expired, but these resources are not stopped yet: {', '.join(sorted(over))}"
                 ),
             )
         return 0.005

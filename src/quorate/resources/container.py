@@ -244,7 +244,7 @@ class Container(SandboxedService):
             end = await self._podman("inspect", "--format", "{{.State.ExitCode}}", self._name)
         except CannotStart:  # somebody has killed the whole sandbox
             return False
-        raise ResourceFailed(f"the container has ended with the exit code {end.text}")
+        raise ResourceFailed(f"the container has exited with the code {end.text}")
 
     async def _podman(self, *words: str, limit_ms: int = CALL_LIMIT_MS) -> CallEnd:
         assert self._sandbox is not None

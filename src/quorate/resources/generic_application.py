@@ -43,7 +43,7 @@ programs write more after it."""
 MANIFEST: Final = Manifest(
     name="generic_application",
     display_name="Generic Application",
-    description="Any program. The resource is online while the program runs, and fails if the program ends by itself.",
+    description="Any program. The resource is online while the program runs, and fails if the program exits by itself.",
     handle_kinds=("process",),
     can_have_copies=True,
     can_be_suspended=True,

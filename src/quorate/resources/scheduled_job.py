@@ -225,7 +225,7 @@ class ScheduledJob(ResourceType):
             self.context.clear_failure()
         else:
             self.context.report_failure("embedded", f"the last run has failed: {result}")
-        self.context.log(f"a run has ended after {ended.ended_s - run.began_s:.1f} s: {result}")
+        self.context.log(f"a run has finished after {ended.ended_s - run.began_s:.1f} s: {result}")
         known = replace(begun, runs=(*begun.runs[:-1], ended))
         await self._write(known)
         return known

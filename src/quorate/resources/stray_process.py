@@ -58,7 +58,7 @@ def find_stray(
             shown = printable_text(command if len(command) <= MAX_COMMAND_CHARACTERS else f"{words[0]} …")
             raise CannotComeOnlineHere(
                 f"{pid_file} names process {pid} ({shown}). It may be this program, but the cluster did not "
-                f"start it. If it is this program, end it: kill {pid}. If not, remove the file: rm "
+                f"start it. If it is this program, stop it: kill {pid}. If not, remove the file: rm "
                 f"{shlex.quote(pid_file)}"
             )
     return None

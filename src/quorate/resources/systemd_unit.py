@@ -90,7 +90,7 @@ class SystemdUnit(ResourceType):
     @override
     async def terminate(self) -> None:
         """Kill all processes of the unit. Stop it instead if it needs its stop commands."""
-        await wait_with_progress(self.context, f"waiting for {self.unit} to end", self.context.units.kill(self.unit))
+        await wait_with_progress(self.context, f"waiting for {self.unit} to stop", self.context.units.kill(self.unit))
 
     @override
     async def is_alive(self) -> bool:

@@ -191,7 +191,7 @@ class VirtualMachine(ResourceType):
 
     def _ended(self) -> None:
         if not self._stopping:
-            self.context.report_failure("general", "the virtual machine has ended")
+            self.context.report_failure("general", "the virtual machine has stopped")
 
     @override
     async def offline(self) -> None:

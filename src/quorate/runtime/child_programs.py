@@ -161,7 +161,7 @@ class _Run:
                 else:
                     self._read(number)
             if is_late and not has_ended:
-                self._limit = f"did not end within {program.limit_s:g} s"
+                self._limit = f"did not exit within {program.limit_s:g} s"
             if is_late or self._limit or (has_ended and not self._pipes):
                 break
             yield max(0.0, end_s - boot_time_s())
@@ -202,7 +202,7 @@ class _Run:
 
     def result(self) -> Ended:
         status = None if self._limit else self._process.returncode
-        return Ended(status, bytes(self._output), bytes(self._errors), self._limit or f"ended with status {status}")
+        return Ended(status, bytes(self._output), bytes(self._errors), self._limit or f"exited with status {status}")
 
 
 async def start_owned(

@@ -18,7 +18,7 @@ class TlsSocket(ssl.SSLSocket):
             return super().getpeername()
         except OSError as problem:
             self.close()
-            raise ConnectionResetError(errno.ECONNRESET, "the server has ended the connection") from problem
+            raise ConnectionResetError(errno.ECONNRESET, "the server has closed the connection") from problem
 
 
 def without_leak(context: ssl.SSLContext) -> ssl.SSLContext:

@@ -98,7 +98,7 @@ class ProgramEnd:
         """Return words that say how the program ended, as part of a sentence."""
         words = f"exited with code {self.exit_code}" if self.exit_code is not None else "ended"
         if self.signal is not None:
-            words = f"ended by signal {self.signal}"
+            words = f"was killed by signal {self.signal}"
         return f"{words} after it had reached {self.limits}" if self.limits else words
 
 
@@ -155,7 +155,7 @@ class CallEnd:
     def words(self) -> str:
         """Return words that say how the program ended, as part of a sentence."""
         if self.exit_code is None and self.signal is None:
-            return "did not end in time"
+            return "did not exit in time"
         return ProgramEnd(self.exit_code, self.signal).words
 
     @property

@@ -44,7 +44,7 @@ class OutsideProcess:
         except ProcessLookupError:
             return
         except PermissionError as problem:
-            raise ResourceFailed(f"process {self.pid} ({self.program}) cannot be ended: {problem}") from problem
+            raise ResourceFailed(f"process {self.pid} ({self.program}) cannot be stopped: {problem}") from problem
         finally:
             self.close()
         raise ResourceFailed(f"process {self.pid} ({self.program}) does not end")

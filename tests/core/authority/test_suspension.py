@@ -79,7 +79,7 @@ def test_each_group_is_killed_at_its_limit_and_the_incarnation_ends_with_the_las
 def test_incarnation_ends_if_the_kernel_does_not_confirm_the_freeze() -> None:
     lease = granted()
     lease.tick(END)
-    assert lease.tick(END + SETTLING_LIMIT_S) == (EndAll("1.a", "something was neither frozen nor ended in time"),)
+    assert lease.tick(END + SETTLING_LIMIT_S) == (EndAll("1.a", "something was neither frozen nor killed in time"),)
 
 
 def test_suspended_node_that_must_leave_kills_without_thawing() -> None:

@@ -42,7 +42,7 @@ class MemoryWorker:
     async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         self.asked.set()
         if self.fails:
-            raise Refused([error("worker_failed", problem="ended with status -9")])
+            raise Refused([error("worker_failed", problem="exited with status -9")])
         async with self._turn:
             self.jobs += 1
             ours, theirs = socket.socketpair()

@@ -99,7 +99,7 @@ class Sandbox:
             said = b""
             while not said:  # the helper ended before it had started the program
                 if not self.running:
-                    raise LaunchFailed("the program was ended before it had started")
+                    raise LaunchFailed("the program was killed before it had started")
                 report, report_end = os.pipe()
                 try:
                     self._helper.send(request, (os.dup(self._wake), report_end, os.dup(output)))
@@ -217,4 +217,4 @@ async def _open(helper: Helper, request: OpenSandbox, make: Callable[[Helper, in
             with contextlib.suppress(ChildProcessError):
                 os.waitpid(int(pid), 0)  # noqa: ASYNC222 - it has already closed its output, and ends at once
         if said:  # otherwise the helper has ended, and the next one gets the request
-            raise LaunchFailed(" ".join(result.splitlines()) or "the first process of the sandbox has ended")
+            raise LaunchFailed(" ".join(result.splitlines()) or "the init process of the sandbox has exited")

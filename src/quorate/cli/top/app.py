@@ -94,7 +94,7 @@ class Top(App[None]):
         Binding("slash", "filter", "Filter", key_display="/"),
         Binding("question_mark", "keys", "Keys", key_display="?"),
         Binding("escape", "return", "Back"),
-        Binding("q", "quit", "End"),
+        Binding("q", "quit", "Quit"),
         Binding("ctrl+c", "quit", show=False, priority=True),
     ]
 

@@ -135,7 +135,7 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
     ages = family("quorate_cluster_replica_lag_seconds", "The age of the oldest change that is not applied.", "node")
     pending = family("quorate_cluster_replica_restart_pending", "1 if changed settings need a restart.", "node")
     waits = family("quorate_cluster_commits_wait", "1 if commits wait, because too few replicas follow the primary.")
-    made = family("quorate_cluster_postgresql_backup_timestamp_seconds", "When the newest backup has ended, or 0.")
+    made = family("quorate_cluster_postgresql_backup_timestamp_seconds", "When the newest backup finished, or 0.")
     verified = family("quorate_cluster_postgresql_verified_timestamp_seconds", "When a backup was last verified, or 0.")
     failing = family("quorate_cluster_postgresql_backup_problem", "1 if the status has a problem with the backups.")
     for group, known in view.groups.items():

@@ -91,11 +91,11 @@ class Phase(Enum):
 
     NONE = "the daemon has not named an incarnation yet"
     WAITING = "the incarnation never had a lease, so nothing of it runs"
-    GRANTED = "the incarnation has a lease; everything ends or is frozen when the lease expires"
-    SUSPENDING = "the lease has expired; some groups are being frozen, and the others are being ended"
-    SUSPENDED = "everything is certainly frozen or has ended; a renewal leads back to GRANTED"
-    TERMINATING = "everything is being ended; the lease is revoked and never renewed"
-    ENDED = "everything has certainly ended; the sentinel confirms this to others"
+    GRANTED = "the incarnation has a lease; everything is killed or is frozen when the lease expires"
+    SUSPENDING = "the lease has expired; some groups are being frozen, and the others are being killed"
+    SUSPENDED = "everything is certainly frozen or has stopped; a renewal leads back to GRANTED"
+    TERMINATING = "everything is being killed; the lease is revoked and never renewed"
+    ENDED = "everything has certainly stopped; the sentinel confirms this to others"
 
 
 @dataclass(frozen=True, slots=True)
@@ -479,7 +479,7 @@ class Lease:
     def _check_suspension(self, suspension: Suspension, now: float) -> tuple[Effect, ...]:
         """End the groups that have reached their limit, and the incarnation if nothing is left."""
         if suspension.settle_by is not None and now >= suspension.settle_by:
-            return self._end("something was neither frozen nor ended in time", now)
+            return self._end("something was neither frozen nor killed in time", now)
         kept = suspension.keeping(self.limits or {}, now)
         reduced = suspension.reduced_to(kept, now)
         if reduced.is_over(now):

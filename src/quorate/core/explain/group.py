@@ -319,7 +319,7 @@ def _explain_down_owner(
     elif waits is None:
         _explain_placement(placement_state, group, sentences, remedies)
     else:
-        sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has ended there"
+        sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has stopped there"
         sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
         remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
         is_ending = assignment.owner in view.ending_nodes
@@ -475,7 +475,7 @@ def _explain_resource(
     if state.flags.found and state.state == "cannot_anywhere":
         steps = (
             f"stop the program that already runs there, then start the group: {start}",
-            f"or let Quorate end it: quorate resource set {own} --already-running-action restart",
+            f"or let Quorate stop it: quorate resource set {own} --already-running-action restart",
         )
     elif state.state == "cannot_here":
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""

@@ -84,7 +84,7 @@ class GroupRun:
         for resource in resources & self.resources.keys():
             run = self.resources[resource]
             if run.state not in STOPPED_STATES:
-                run.enter("failed", "the resource host of the resource ended")
+                run.enter("failed", "the resource host of the resource exited")
             else:
                 run.requested_state, run.known = "", True
 

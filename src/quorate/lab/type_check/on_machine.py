@@ -75,7 +75,9 @@ def run_trial_on(
             else:
                 say(rule)
     if rule:
-        yield TypeCheck(rule=rule, fault=f"the code of the type ended its process (exit status {process.returncode})")
+        yield TypeCheck(
+            rule=rule, fault=f"the code of the type terminated its process (exit status {process.returncode})"
+        )
 
 
 def _next_line(process: subprocess.Popen[bytes]) -> bytes:

@@ -62,7 +62,7 @@ RESOURCE_PROPERTIES: Final = (
         "time after a start in which failed health checks do not count, until one has passed", 0, NEVER_MS, "ms"),
     settable("separate_monitor", "SeparateMonitor", "run the resource in its own resource host", set_by_type=True),
     settable("stop_failure_action", "",
-        "if the resource does not stop: hold the group, end it by force, or fence the node; default: as its type",
+        "if the resource does not stop: hold the group, kill it, or fence the node; default: as its type",
         set_by_type=True),
     settable("standbys", "",
         "replicas beside the primary, the preferred owners first; all: one on each possible owner",

@@ -75,7 +75,7 @@ PROBLEMS: Final[Messages] = {
     "too_many_requests": Message(
         "{caller} already has {most} open requests on this node",
         cause="The number is limited, so that one caller cannot keep the node from answering others.",
-        remedy="wait for the answers, or end programs that follow events, and try again",
+        remedy="wait for the answers, or stop programs that follow events, and try again",
         status=429,
     ),
     "sign_in_refused": Message(
@@ -261,7 +261,7 @@ PROBLEMS: Final[Messages] = {
         remedy=_JOIN_AGAIN,
     ),
     "token_author_without_access": Message(
-        "this token has ended with the access of the person who made it",
+        "this token was revoked with the access of the user who created it",
         cause="The certificate or password with which the token was made was revoked or replaced, or has expired.",
         remedy=_JOIN_AGAIN,
     ),

@@ -157,7 +157,7 @@ EVENTS: Final[Messages] = {
     "node_suspended": Message(
         "{name!n} has no lease, and has suspended {frozen}",
         cause="The node cannot know if other nodes take over its groups. It has frozen the groups that allow it, and "
-        "ended the others. Only the node itself, and nodes that hear it, show this event.",
+        "killed the others. Only the node itself, and nodes that hear it, show this event.",
     ),
     "node_suspension_ended": Message(
         "{name!n} is not suspended any more",
@@ -252,7 +252,7 @@ STEPS: Final[Messages] = {
     ),
     "no_authority": Message(
         "may run no resources any more",
-        cause="The incident began when the lease of the node expired. Then the node ended its resources.",
+        cause="The incident began when the lease of the node expired. Then the node killed its resources.",
     ),
     "online": Message("group {group} is online", cause="The group has recovered from the failure."),
     "proved": Message(
@@ -270,7 +270,7 @@ STEPS: Final[Messages] = {
     ),
     "suspends": Message(
         "has no lease any more, and suspends its groups",
-        cause="The node freezes the groups that allow it, and ends the others.",
+        cause="The node freezes the groups that allow it, and kills the others.",
     ),
     "suspects": Message(
         "suspects {suspect!n:NODE}",

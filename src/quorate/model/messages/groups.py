@@ -268,7 +268,7 @@ PROBLEMS: Final[Messages] = {
         "group {group!q}` names the nodes",
     ),
     "former_primary_may_run": Message(
-        "nothing proves that the former primary of group {group} on {node!n} has ended",
+        "nothing proves that the former primary of group {group} on {node!n} has stopped",
         cause="The node is only unreachable. If it wakes up, its primary could acknowledge more changes, and all of "
         "them would be lost.",
         remedy="start {node!n}; or, if its machine is certainly off: quorate node confirm-off {node!q}, and then "
@@ -304,7 +304,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "repository_not_confirmed": Message(
         "the answer was not the name of group {group}, so the repository keeps its writer",
-        cause="The command asks before it ends the backups of another resource.",
+        cause="The command asks before it stops the backups of another resource.",
         remedy="run the command again, and type the name; or add `--yes`",
     ),
     "restore_needs_care": Message(
@@ -319,7 +319,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "restore_not_finished": Message(
         "the restore is not finished, and group {group} may be stopped",
-        cause="The command has ended after it began to stop the group. No data were deleted.",
+        cause="The command exited after it began to stop the group. No data were deleted.",
         remedy="see `quorate status`; to finish the restore, run: {commands}",
     ),
     "database_job_failed": Message(

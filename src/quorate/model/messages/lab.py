@@ -32,7 +32,7 @@ PROBLEMS: Final[Messages] = {
     "lab_busy": Message(
         "another command has used the lab in {folder} for {limit_s} s",
         cause="Only one command at a time can change a lab.",
-        remedy="wait until the other command has ended, then try again",
+        remedy="wait until the other command has finished, then try again",
     ),
     "lab_command_failed": Message(
         "{command} failed on {machine}: {problem}",
@@ -82,7 +82,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_not_deleted": Message(
         "the lab in {folder} could not be deleted completely: {problems}",
-        cause="The kernel has not ended all processes of the lab, for example because they wait for a disk.",
+        cause="The kernel has not killed all processes of the lab, for example because they wait for a disk.",
         remedy="wait 10 s, then run the same command again",
     ),
     "lab_of_other_user": Message(
@@ -163,12 +163,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "machine_not_killed": Message(
         "processes of {machine} cannot be killed: {processes}",
-        cause="A process that waits in the kernel, for example for a disk, ends only when the wait is over.",
-        remedy="wait until these processes have ended, then run the same command again",
+        cause="A process that waits in the kernel, for example for a disk, exits only when the wait is over.",
+        remedy="wait until these processes have exited, then run the same command again",
     ),
     "machine_not_started": Message(
         "{machine} cannot be started: {problem}",
-        cause="The first process of the machine could not create its namespaces or mount its disk.",
+        cause="The init process of the machine could not create its namespaces or mount its disk.",
         remedy="check that the kernel allows namespaces and loop devices, and that mkfs.ext4 is installed",
     ),
     "machine_off": Message(
@@ -188,12 +188,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "process_missing": Message(
         "{machine} runs no {processes}",
-        cause="The process has ended, or the machine never had such a process.",
+        cause="The process has exited, or the machine never had such a process.",
         remedy="see the processes of each node: quorate lab status",
     ),
     "prober_failed": Message(
-        "the prober ended with exit status {status}, so its record {file} is not reliable",
-        cause="The prober measures how long a service does not answer. It has printed the reason for its end.",
+        "the prober exited with status {status}, so its record {file} is not reliable",
+        cause="The prober measures how long a service does not answer. It has printed why it exited.",
         remedy="run the demo or the benchmark again",
     ),
     "prober_silent": Message(

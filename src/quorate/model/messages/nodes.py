@@ -330,7 +330,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "store_member_fails": Message(
         "the etcd member of {node!n} does not work: {why}",
-        cause="The member ends again and again, or does not answer. The vote of the member counts as lost.",
+        cause="The member exits again and again, or does not answer. The vote of the member counts as lost.",
         remedy="see the cause in /var/log/quorate/etcd.log on {node!n}, and check if its disk is full or slow; "
         "if the data is damaged: quorate node rebuild-member {node!q}",
     ),

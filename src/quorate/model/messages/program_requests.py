@@ -10,7 +10,7 @@ PROBLEMS: Final[Messages] = {
     "assignment_over": Message(
         "the resource of this program does not run here any more",
         cause="The group of the resource has another owner now, or the resource was deleted or is stopping.",
-        remedy="end the program; the cluster starts it again where it should run",
+        remedy="stop the program; the cluster starts it again where it should run",
     ),
     "group_key_changed": Message(
         "key {key} has version {version}, not {expected}",

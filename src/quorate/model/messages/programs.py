@@ -48,7 +48,7 @@ PROBLEMS: Final[Messages] = {
     "etcd_step_refused": Message(
         "{node!n} must not use its etcd {version}: {why}",
         cause="etcd goes from one series to the next, such as from 3.4 to 3.5, and never back. After any other change "
-        "of its version, a member ends at each start.",
+        "of its version, a member exits at each start.",
         remedy="{steps:install the named version of etcd}",
     ),
     "clock_before_certificate": Message(
@@ -80,7 +80,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "perl_missing": Message(
         "{file} is missing, so no program of a resource can start",
-        cause="A few lines of Perl run as the first process beside the programs of each resource.",
+        cause="A few lines of Perl run as the init process beside the programs of each resource.",
         remedy="install Perl: apt install perl-base (Debian, Ubuntu) or dnf install perl-interpreter (Fedora)",
     ),
     "quorum_member_corrupt": Message(

@@ -249,7 +249,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "handle_kinds_wrong": Message(
         "handle_kinds of the resource type is {given}",
-        cause="The manifest must list what the type uses on its node, so that the cluster knows what must end there.",
+        cause="The manifest must list what the type uses on its node, so that the cluster knows what must be stopped "
+        "there.",
         remedy="use a tuple with some of these words: {known}",
     ),
     "type_check_needs_clients": Message(

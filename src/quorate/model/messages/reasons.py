@@ -611,7 +611,7 @@ PROOFS: Final[Messages] = {
         cause="Somebody used `quorate node confirm-off`.",
     ),
     "ended": Message(
-        "its sentinel confirmed that all its resources ended",
+        "its sentinel confirmed that all its resources stopped",
         cause="The daemon failed or had to leave the cluster, and the sentinel of the node was still running.",
     ),
     "evicted": Message("it was evicted", cause="The cluster has removed the node for good."),

@@ -11,7 +11,7 @@ _SET_CLOCK: Final = "set the clock that is wrong, for example with: timedatectl 
 PROBLEMS: Final[Messages] = {
     "answer_lost": Message(
         "{receiver} received the request, but its answer was lost: {problem}",
-        cause="The connection ended before the answer arrived, so it is not known if the change was made.",
+        cause="The connection closed before the answer arrived, so it is not known if the change was made.",
         remedy="look if the change was made; if not, send the request again",
     ),
     "body_not_json": Message(

@@ -338,7 +338,7 @@ PROBLEMS: Final[Messages] = {
         remedy="restore a backup: quorate cluster restore FILE",
     ),
     "required_proof_missing": Message(
-        "group {group} does not run: it waits for the proof '{proof}' that it has ended on {node!n}. All "
+        "group {group} does not run: it waits for the proof '{proof}' that it has stopped on {node!n}. All "
         "that is known about the node: {known}",
         cause="The property required_proof of the group demands a stronger proof than the cluster has. The "
         "group starts on another node only after the cluster has the required proof.",
@@ -410,7 +410,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "unit_requires_proof": Message(
         "{unit:UNIT} requires the proof 'watchdog', because it {reason:REASON}",
-        cause="To kill the processes of this unit does not end it. Only its stop commands do, and a node that has "
+        cause="To kill the processes of this unit does not stop it. Only its stop commands do, and a node that has "
         "failed may never run them.",
         remedy="make sure that each node has a watchdog or a fence device: docs/howto/fencing.md",
     ),

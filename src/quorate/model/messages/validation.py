@@ -17,7 +17,7 @@ PROBLEMS: Final[Messages] = {
     "validation_cannot_wait": Message(
         "this machine cannot wait for others at TCP port {port}: {problem}",
         cause="Another program uses the port, for example a node of a cluster.",
-        remedy="end this program, or use ssh instead: quorate validate HOST...",
+        remedy="stop this program, or use ssh instead: quorate validate HOST...",
     ),
     "validation_clock_not_synchronised": Message(
         "NTP is not running on {machine}",
@@ -36,7 +36,7 @@ PROBLEMS: Final[Messages] = {
         "the disk of {machine} needs {time_ms} ms until a small write is durable; more than {limit_ms} ms is too slow",
         cause="Every change of the cluster waits until a majority of the voters has written it to the disk. A slow "
         "disk also causes elections in the cluster database.",
-        remedy="put /var/lib/quorate on a faster disk, or end the programs that keep this disk busy",
+        remedy="put /var/lib/quorate on a faster disk, or stop the programs that keep this disk busy",
     ),
     "validation_disk_not_shared": Message(
         "{machine} does not see the reservation of {disk} that {holder} has made",
@@ -142,7 +142,7 @@ PROBLEMS: Final[Messages] = {
     "validation_port_in_use": Message(
         "another program uses port {port}: {program}",
         cause="The node needs this port. The message shows the name and the number of the process, if it can be seen.",
-        remedy="end this program, or choose another port with the option --port when you create the cluster",
+        remedy="stop this program, or choose another port with the option --port when you create the cluster",
     ),
     "validation_ports_blocked": Message(
         "packets from {senders} do not reach {machine} over network {network} at these ports: {ports}",

@@ -24,7 +24,7 @@ PROBLEMS: Final[Messages] = {
         "restore a backup",
     ),
     "forcing_member_ended": Message(
-        "etcd member {member} ended: {line}",
+        "etcd member {member} exited: {line}",
         cause="To force quorum, this machine starts its own etcd member, and temporary members for lost "
         "nodes. LINE is the last line of the member's log.",
         remedy="nothing was changed; make sure that the machines of all lost nodes are off, then run the command again",

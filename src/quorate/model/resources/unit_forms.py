@@ -108,7 +108,7 @@ def _refusal(unit: str, own: Settings) -> str:
         each = "one resource for each of " if len(types) > 1 else ""
         return f"runs no program, and only starts other units; use {each}{listed(types)}"
     if own["Type"] == "oneshot" and own["RemainAfterExit"] != "yes":
-        return "ends after its command; use the type scheduled_job, or set RemainAfterExit=yes in the unit"
+        return "exits after its command; use the type scheduled_job, or set RemainAfterExit=yes in the unit"
     if "su" in _programs(own, "ExecStart"):
         return "starts its program with su, which moves the program out of the unit; set User= in the unit instead"
     return ""

@@ -335,7 +335,7 @@ class LocalMember:
             # Without this order, the sentinel would start even an ended member again, with a new folder.
             self._context.send_to_sentinel(EndProcess("etcd"))
             self._ended = True
-            return "this node's etcd member was removed from the cluster, so its process is ended"
+            return "this node's etcd member was removed from the cluster, so its process is stopped"
         self._ended = False
         message = await in_thread(archive_folder, self.data_dir, self._never_voted)
         self._on_archived()

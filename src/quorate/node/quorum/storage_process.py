@@ -220,7 +220,7 @@ class QuorumStorageProcess:
             _log("the etcd member of the quorum resource is restarted, so that it accepts the new keys")
             await self._end_member(storage_control, 0.0)  # etcd can hang when it is asked to end; a kill loses no data
         if self._member.running and order.member not in {"", self._member.name}:
-            _log("the etcd member of the quorum resource is ended: the cluster has replaced it")
+            _log("the etcd member of the quorum resource is stopped: the cluster has replaced it")
             await self._end_member(storage_control, 0.0)  # if it was removed while it started, it never learns of that
         self._check_member_process(storage_control)
         if self._data_in_doubt(storage_control, order):
@@ -237,7 +237,7 @@ class QuorumStorageProcess:
             case StartMember():
                 await self._start(storage_control, order)
             case EndMember(at_once=at_once, reason=reason):
-                _log(f"the etcd member of the quorum resource is ended: {reason}")
+                _log(f"the etcd member of the quorum resource is stopped: {reason}")
                 await self._end_member(storage_control, 0.0 if at_once else MEMBER_LIMIT_S)
             case ReleaseControl(reason=reason):
                 await self._release_storage(storage_control, order, reason)

@@ -115,7 +115,7 @@ class Freezer:
             addresses = [held for held in self._holdings.held if isinstance(held, AddressHolding)]
             routes = static_routes() if addresses else []
             if routes is None:
-                log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are ended")
+                log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
                 self._give_up(addresses)
             if len(addresses) <= FEW_ADDRESSES or not block_addresses():
                 self._remove_addresses()
@@ -124,7 +124,7 @@ class Freezer:
         self._lost_routes = [route for route in routes or () if route not in left]
         self._end_others(self._holdings.held)
         self._is_settled, self._check_at = False, 0.0
-        log(f"{FREEZES}: {len(self._kept)}; all other groups are ended")
+        log(f"{FREEZES}: {len(self._kept)}; all other groups are killed")
 
     def keep_only(self, groups: frozenset[str]) -> None:
         """Begin to kill all frozen groups but these."""

@@ -136,7 +136,7 @@ class HoldingsServer:
             except LeftoversRemain as problem:
                 log(
                     f"programs or addresses are left from the last run of this node: {problem}; "
-                    "this node joins no cluster until they have ended (a reboot ends them)"
+                    "this node joins no cluster until they are gone (a reboot removes them)"
                 )
                 time.sleep(LEFTOVERS_RETRY_S)
 
@@ -168,7 +168,7 @@ class HoldingsServer:
             try:
                 handle = self.holdings.end(held)
             except OSError as problem:
-                raise LeftoversRemain(f"{held} cannot be ended: {problem}") from problem
+                raise LeftoversRemain(f"{held} cannot be stopped: {problem}") from problem
             if handle >= 0:
                 ending[handle] = held
         return ending
@@ -215,7 +215,7 @@ class HoldingsServer:
     def _finish_ending(self, incarnation: str) -> None:
         del self._pending_handles[incarnation]
         self.holdings.clear()
-        log(f"all programs and addresses of incarnation {incarnation} have ended")
+        log(f"all programs and addresses of incarnation {incarnation} are gone")
         self._on_all_ended(incarnation)
 
     def is_clear_of(self, host: str) -> bool:
@@ -253,7 +253,7 @@ class HoldingsServer:
         try:
             handle = end_holding(held)
         except OSError as problem:
-            log(f"what a resource host has left cannot be ended: {problem}")
+            log(f"what a resource host has left cannot be stopped: {problem}")
             return  # it stays on the list until all of this incarnation has ended
         if handle >= 0:
             self._ending_holdings.add(held)

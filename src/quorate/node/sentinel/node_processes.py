@@ -140,7 +140,7 @@ class NodeProcesses:
     def kill_hanging(self, now: float) -> None:
         """Kill the processes that were suspended, or that do not end on request."""
         for name in self.children.hanging(now):
-            log(f"process {name} was suspended, or did not end on request, for {HANG_LIMIT_S:.0f} s; it is killed")
+            log(f"process {name} was suspended, or did not exit on request, for {HANG_LIMIT_S:.0f} s; it is killed")
             self.children.kill(name)
 
     def report(self) -> None:

@@ -274,7 +274,7 @@ class Children:
         try:
             handle = os.pidfd_open(pid)
         except OSError as problem:
-            log(f"process {child.name} cannot be watched: {problem}; it is ended and started again")
+            log(f"process {child.name} cannot be watched: {problem}; it is killed and started again")
             os.kill(pid, signal.SIGKILL)  # noqa: TID251 - its own child
             os.waitpid(pid, 0)
             child.start_at = now + START_AGAIN_S

@@ -51,7 +51,7 @@ from quorate.wire import seen_logs
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.lease_page import LeaseWriter, incarnation_hash
 
-ENDS_RESOURCES: Final = "ending all programs and addresses"
+ENDS_RESOURCES: Final = "killing all programs and removing all addresses"
 """The first words of the log line about this stop. The lab counts the lines with these words."""
 STOPPING: Final = "the node is stopping"
 CHILD_END_LIMIT_S: Final = 5.0
@@ -231,7 +231,7 @@ class Sentinel:
         self._stop_limit_at = former.end.limit_at
         if former.end.begun:
             self._end_node()
-        log("the sentinel has replaced its program; no lease has ended")
+        log("the sentinel has replaced its program; no lease has expired")
 
     def _state(self) -> HandOver | None:
         """Return what the next program of this sentinel needs.
@@ -313,12 +313,15 @@ class Sentinel:
         if due_report is not None:
             self._service_connection.send(due_report)
         if self._stop_limit_at and now >= self._stop_limit_at:
-            log("the daemon did not stop in time; the sentinel ends all programs and addresses of this node")
+            log(
+                "the daemon did not stop in time; the sentinel kills all programs and removes all addresses of this "
+                "node"
+            )
             self._end_node()
         if self._kill_at and now >= self._kill_at:
             self._kill_at = 0.0
             for name in self._processes.children.running():
-                log(f"process {name} does not end; it is killed")
+                log(f"process {name} does not exit; it is killed")
                 self._processes.children.kill(name)
 
     def _carry_out(self) -> None:

@@ -106,7 +106,7 @@ class WatchdogFeeder:
         if self._device is None:
             return
         if not safe:
-            log("some programs or addresses do not end: the watchdog stays armed and will reset this machine")
+            log("some programs or addresses cannot be removed: the watchdog stays armed and will reset this machine")
             return
         try:
             self._device.disarm()

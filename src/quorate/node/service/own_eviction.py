@@ -68,7 +68,7 @@ class OwnEviction:
                     await self._context.stepped()
         except TimeoutError:
             log.warning(
-                "own eviction", detail="the cluster has not removed this node yet; it ends, and is removed without it"
+                "own eviction", detail="the cluster has not removed this node yet; it stops, and is removed without it"
             )
 
     def _end_unlisted_node(self) -> None:

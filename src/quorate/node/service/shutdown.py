@@ -88,7 +88,7 @@ class Shutdown:
                 while not self._decisions.left:
                     await context.stepped()
         except TimeoutError:
-            log.warning("shutdown", detail="the node could not leave in time; its sentinel ends the rest")
+            log.warning("shutdown", detail="the node could not leave in time; its sentinel kills the rest")
         if after is not None:
             await after()
         else:

@@ -78,7 +78,7 @@ class Conversation:
         while errors is not None and (more := await errors.read(LINE_LIMIT_BYTES)):
             printed = (printed + more)[-LINE_LIMIT_BYTES:]
         words = printed.decode(errors="replace").split()
-        return " ".join(words)[-ERROR_LENGTH:] or "it ended without an answer"
+        return " ".join(words)[-ERROR_LENGTH:] or "it exited without an answer"
 
 
 async def run_command(words: Sequence[str]) -> Conversation:

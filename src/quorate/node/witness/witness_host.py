@@ -254,7 +254,7 @@ class WitnessedCluster:
             status = await process.wait()
         finally:
             await end_owned(process, END_LIMIT_S)
-        self._log_once(f"etcd member {member:x} has ended with status {status}: see {self._folder.log}")
+        self._log_once(f"etcd member {member:x} has exited with status {status}: see {self._folder.log}")
         # A removed member ends at once. If the disk is older than its successor, only the nodes can make a new member.
         forgotten = forgotten_members(self._own_members(await self._listed(peers)), self._folder.created_members())
         async with self._status_server("lacks data" if forgotten else "waiting", forgotten):

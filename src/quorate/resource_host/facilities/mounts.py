@@ -318,7 +318,7 @@ class HostedMounts(Mounts):
                     chosen = signal.SIGTERM if kill_at_s is None else signal.SIGKILL
                     named = await in_thread(hidden_holders.signal_namespaces_of_users, path, number, chosen)
                     if named and kill_at_s is None:
-                        self._log(f"these processes keep a copy of the mount, and are ended: {', '.join(named)}")
+                        self._log(f"these processes keep a copy of the mount, and are killed: {', '.join(named)}")
                         kill_at_s, deadline_s = now_s() + grace_s, deadline_s + grace_s
                 if now_s() >= deadline_s:
                     killed = await in_thread(hidden_holders.kill_suspects_of_users, path, number) if kills_left else []
@@ -405,7 +405,7 @@ def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
     """Return who keeps a file system in use, and what helps."""
     if found := hidden_holders.suspects(path, number):
         more = f", and {len(found) - MOST_NAMED} more" if found[MOST_NAMED:] else ""
-        return f"{path} is still in use: {', '.join(found[:MOST_NAMED])}{more}; end each such process on this node"
+        return f"{path} is still in use: {', '.join(found[:MOST_NAMED])}{more}; stop each such process on this node"
     places = ", ".join(str(mount.point) for mount in with_inner_mounts(mounts)) or "not by a mount of this node"
     return f"{path} is still in use: {places}; no process was found. If this lasts, restart the machine"
 

@@ -243,7 +243,7 @@ class HostedProcesses(Processes):
             signal.pidfd_send_signal(handle, 0)  # noqa: TID251 - a held process
         except OSError as problem:
             os.close(handle)
-            raise HoldRefused(f"process {pid} has ended") from problem
+            raise HoldRefused(f"process {pid} has exited") from problem
         process = HostedHeldProcess(handle, ended)
         self._running.add(process)
         try:
@@ -368,7 +368,7 @@ class ProgramLimits:
         limit_counts, reached_texts = self._group.limit_counts(), []
         if limit_counts.killed:
             reached_texts.append(
-                f"max_memory_mib={self._program.max_memory_mib} (processes ended for it: {limit_counts.killed})"
+                f"max_memory_mib={self._program.max_memory_mib} (processes killed for it: {limit_counts.killed})"
             )
         if limit_counts.refused:
             reached_texts.append(

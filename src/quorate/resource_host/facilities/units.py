@@ -191,7 +191,7 @@ class HostedUnits(Units):
                         clean_up.reschedule(asyncio.get_running_loop().time() + CLEAN_UP_LIMIT_S)
                     await _end_of_any([status.main_pid] if status.main_pid else _processes_of(status))
                     status = await self._settled(unit, status)
-        on_end(f"{unit} has ended: {_ending(status)}")
+        on_end(f"{unit} has stopped: {_ending(status)}")
 
     async def _settled(self, unit: str, before: UnitStatus) -> UnitStatus:
         """Return the state of a unit after systemd has learned that one of its processes has ended."""
@@ -241,7 +241,7 @@ def _why_not_active(unit: str, status: UnitStatus) -> str:
         return f"{unit} has failed at its start: {_ending(status)}; see journalctl -u {unit}"
     # systemd forgets an inactive unit at once, and with it the result of its conditions.
     return (
-        f"{unit} is not active after its start: a condition of the unit is not met, or its program has ended or has "
+        f"{unit} is not active after its start: a condition of the unit is not met, or its program has exited or has "
         f"left the unit through su; see journalctl -u {unit}"
     )
 

@@ -544,9 +544,7 @@ class Instance:
                 self._calls.log_traceback("prepare")
 
     async def _control(self, request_id: int, verb: str, body: Json, answer: Callable[[ControlAnswer], None]) -> None:
-        reply = ControlAnswer(
-            request_id, problem="the operation was interrupted, because the resource is being ended by force"
-        )
+        reply = ControlAnswer(request_id, problem="the operation was interrupted, because the resource is being killed")
         try:
             async with self._calls.alone(f"control {verb}"):
                 reply = ControlAnswer(request_id, await call_type(partial(self._type.control, verb, body)))

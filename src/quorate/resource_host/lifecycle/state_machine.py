@@ -208,7 +208,7 @@ def _call_returned(resource: HostedResource, problem: ResourceStatus | None, now
             detail = problem.detail if problem else ""
             return _end(
                 resource,
-                ResourceStatus(ReportedState.OFFLINE, f"ended by force, because it did not stop: {detail}"),
+                ResourceStatus(ReportedState.OFFLINE, f"killed, because it did not stop: {detail}"),
                 now_s,
             )
         case Phase.TERMINATING:
@@ -308,6 +308,4 @@ def _tick(resource: HostedResource, now_s: float) -> Step:
     if resource.phase is Phase.STARTING:
         outcome = ResourceStatus(ReportedState.FAILED, f"{silence} while coming online", FailureKind.GENERAL)
         return _end(replace(resource, wanted_online=False), outcome, now_s)
-    return _end(
-        resource, ResourceStatus(ReportedState.OFFLINE, f"ended by force: {silence} while going offline"), now_s
-    )
+    return _end(resource, ResourceStatus(ReportedState.OFFLINE, f"killed: {silence} while going offline"), now_s)

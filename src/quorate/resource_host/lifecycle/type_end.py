@@ -94,9 +94,9 @@ class TypeEnd:
             try:
                 await self._end_by_force()
             except OSError as cause:
-                self._problem = f"it cannot be ended by force: {cause}"
+                self._problem = f"it cannot be killed: {cause}"
                 return False
         has_ended = not self._type.manifest.changes_more
-        done = "it was ended by force" if has_ended else "its processes were killed, but its other changes remain"
+        done = "it was killed" if has_ended else "its processes were killed, but its other changes remain"
         self._log("warning", readable(f"{done}: {self._problem}"))
         return has_ended

@@ -100,7 +100,7 @@ def read_manifest(name: str) -> Manifest:
     """
     place = _place(name)
     version = f"{place} {_changed_ns(place)} {_package_version(name)}"
-    silent = TypeUnusable(f"{place} was not loaded within {ANSWER_LIMIT_S:g} s, or ended the process")
+    silent = TypeUnusable(f"{place} was not loaded within {ANSWER_LIMIT_S:g} s, or terminated the process")
     if time.monotonic() < _silent_until_s.get((name, version), 0.0):
         raise silent
     try:
@@ -118,7 +118,7 @@ def read_manifest_of_code(name: str, code: str) -> Manifest:
     try:
         answer = _run_reader(name, "-", code=code.encode())
     except _NoAnswer:
-        raise TypeUnusable(f"it was not loaded within {ANSWER_LIMIT_S:g} s, or ended the process") from None
+        raise TypeUnusable(f"it was not loaded within {ANSWER_LIMIT_S:g} s, or terminated the process") from None
     if answer.manifest is None:
         raise TypeUnusable(answer.problem)
     return answer.manifest

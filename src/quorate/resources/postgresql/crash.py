@@ -50,4 +50,4 @@ def crash_in(line: bytes) -> tuple[Failure, str] | None:
     if (found := _KILLED.search(line.replace(_PARALLEL, _SESSIONS[0]))) is None:
         return None
     kind: Failure = "transient" if found[1] in _SESSIONS and found[2] in _CAUSES else "general"
-    return kind, f"PostgreSQL has ended, because its {found[0].decode()}{_CAUSES.get(found[2], '')}"
+    return kind, f"PostgreSQL has exited, because its {found[0].decode()}{_CAUSES.get(found[2], '')}"

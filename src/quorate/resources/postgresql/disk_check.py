@@ -57,7 +57,7 @@ class DiskCheck:
         settings = self._server.settings
         limit_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_folder}"
         if self._write is not None and not self._write.done() and running_time_s() >= self._began_s + limit_s:
-            return f"{disk} hangs: a write has not ended within {limit_s:g} s"
+            return f"{disk} hangs: a write has not finished within {limit_s:g} s"
         if self._is_reported and not self._error:
             self._is_reported = False
             self._context.clear_failure()

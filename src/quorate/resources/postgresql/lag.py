@@ -74,7 +74,7 @@ class Stall:
         if self._last.replay == "paused":
             return "somebody has paused it; run SELECT pg_wal_replay_resume() there"
         if self._last.replay == "blocked":
-            return "it waits for the query of a reader; end this query, or lower max_standby_streaming_delay"
+            return "it waits for the query of a reader; cancel this query, or lower max_standby_streaming_delay"
         if self._is_connected:
             return "it receives changes, but does not apply them; check its disk"
         return primary_problem or (

@@ -32,7 +32,7 @@ async def check_recovered(server: Server, log: ServerLog, reached: tuple[int, ..
     while standby and state is None and server.running and not log.refusal:
         state = await log.end_of_standby(follows=False)
     if state is None:
-        raise ResourceFailed(log.refusal or "PostgreSQL has ended while it replayed its WAL")
+        raise ResourceFailed(log.refusal or "PostgreSQL has exited while it replayed its WAL")
     if state.position.order < reached:
         await server.kill()
         if not standby:  # the recovery has written entries where the real log has others

@@ -276,7 +276,7 @@ class Postgresql(ReplicatedType):
         """Follow the primary if it can continue the data of this replica. Return False if that is not known yet."""
         if self._followed is not None:
             if not self._server.running:
-                raise ResourceFailed(f"the standby has ended: {await self._server.why_not_started()}")
+                raise ResourceFailed(f"the standby has exited: {await self._server.why_not_started()}")
             position = self._sealed_at or await self._standby_position()
             if position is None:
                 return False
@@ -352,7 +352,7 @@ class Postgresql(ReplicatedType):
         if self._misses_data and not self._server.running:
             await self.seal()
         if self._stands_by and not self._server.running:
-            self._start_problem = f"the standby has ended: {await self._server.why_not_started()}"
+            self._start_problem = f"the standby has exited: {await self._server.why_not_started()}"
         if self._stands_by and self._server.running and (reason := await self._reason_to_stop()):
             self.context.log(f"stopping the standby, because {reason}")
             self._sealed_at = None
@@ -613,13 +613,13 @@ class Postgresql(ReplicatedType):
     async def _report_end(self) -> None:
         kind, why = await find_crash(self._folders.run, Path(self._server.settings.data_folder)) or ("general", "")
         if self._is_primary:
-            self.context.report_failure(kind, why or "PostgreSQL has ended; its messages are in the cluster log")
+            self.context.report_failure(kind, why or "PostgreSQL has exited; its messages are in the cluster log")
 
     def _on_end(self) -> None:
         if self._is_primary:
-            self._end_report = start_task(self._report_end(), "why PostgreSQL has ended")
+            self._end_report = start_task(self._report_end(), "why PostgreSQL has exited")
         else:
-            self.context.log("the standby has ended, and will be started again", level="warning")
+            self.context.log("the standby has exited, and will be started again", level="warning")
 
     async def _renew_settings(self) -> Settings:
         """Read the properties again. The server is stopped."""

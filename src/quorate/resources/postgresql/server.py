@@ -234,7 +234,7 @@ class Server:
             except QueryFailed as problem:
                 if not self._runs:
                     reason = await self.why_not_started()
-                    raise ResourceFailed(f"PostgreSQL ended during its start: {reason}") from problem
+                    raise ResourceFailed(f"PostgreSQL exited during its start: {reason}") from problem
                 await asyncio.sleep(interval_s)
                 interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
             else:
@@ -388,7 +388,7 @@ class Server:
 
     async def _require_killed(self) -> None:
         if not await self._wait_for_killed():
-            raise CannotComeOnlineHere("processes of PostgreSQL cannot end, because they wait for a disk that hangs")
+            raise CannotComeOnlineHere("processes of PostgreSQL cannot exit, because they wait for a disk that hangs")
 
     async def _call(self, program: Program, limit_ms: int) -> CallEnd:
         await self._require_killed()

@@ -93,7 +93,7 @@ def fault_in(output: str) -> str:
         if found := _MESSAGE.search(line):
             is_wanted = not _USUAL.search(line) and (is_wanted or "CONTEXT:" not in line)
             messages += [found[1].removesuffix(".")] * is_wanted
-    reason = "; ".join(messages) or " ".join(output.split()) or "it has ended without a message"
+    reason = "; ".join(messages) or " ".join(output.split()) or "it has exited without a message"
     reason = re.sub(r'line (\d+) of configuration file "(\w+)"', r"entry \1 of \2", reason)
     return re.sub(r' in file "settings" line \d+', "", reason)
 

@@ -120,7 +120,7 @@ class Redis(ReplicatedType):
     async def _wait_for_copy(self) -> None:
         while (state := await self._server.state()) is None or not state.is_synchronized:
             if not self._server.running:
-                raise ResourceFailed("Redis has ended; its messages are in the cluster log")
+                raise ResourceFailed("Redis has exited; its messages are in the cluster log")
             await self._check_access(state)
             await asyncio.sleep(INTERVAL_S)
 
@@ -395,9 +395,9 @@ class Redis(ReplicatedType):
     def _on_end(self) -> None:
         self._stopped_at = None
         if self._is_primary:
-            self.context.report_failure("general", "Redis has ended; its messages are in the cluster log")
+            self.context.report_failure("general", "Redis has exited; its messages are in the cluster log")
         else:
-            self.context.log("the replica has ended, and will be started again", level="warning")
+            self.context.log("the replica has exited, and will be started again", level="warning")
 
 
 @contextlib.contextmanager

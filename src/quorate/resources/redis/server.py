@@ -172,7 +172,7 @@ class Server:
                 if "loading:0" in (await self.send("INFO", "persistence")).split():
                     return
             if not self._runs:
-                raise ResourceFailed("Redis ended during its start; its messages are in the cluster log")
+                raise ResourceFailed("Redis exited during its start; its messages are in the cluster log")
             await asyncio.sleep(interval_s)
             interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
 

@@ -193,7 +193,9 @@ class KernelDevice(Device):
             if (left := drbd.read_status(self._settings.minor)) is not None:
                 if drbd.is_given_up(self._settings.minor, left):
                     raise ResourceFailed(f"{self._settings.device} still hangs; drain this node, and reboot it")
-                raise ResourceFailed(f"{device_of(self._minor)} is still in use; unmount it, and end its users")
+                raise ResourceFailed(
+                    f"{device_of(self._minor)} is still in use; unmount it, and stop the processes that use it"
+                )
 
     def _is_own(self) -> bool:
         with contextlib.suppress(OSError):

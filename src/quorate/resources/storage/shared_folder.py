@@ -154,7 +154,7 @@ class SharedFolder(SandboxedService):
         if self._sandbox is None:
             return False
         if not self._sandbox.running:
-            raise ResourceFailed("the server has ended; its messages are in the cluster log")
+            raise ResourceFailed("the server has exited; its messages are in the cluster log")
         if fault := await self._ports.fault(self._sandbox):
             raise ResourceFailed(f"the server {fault}")
         problem = await self._ask()

@@ -165,7 +165,7 @@ class Backups:
         wrong = check_schedules(self._settings())
         if not self._is_idle:
             if running_time_s() > self._due_s + OVERDUE_S:
-                return "the backup is overdue: it has not ended within a day"
+                return "the backup is overdue: it has not finished within a day"
         elif running_time_s() >= self._due_s and keeper.has_work():
             self._due_s, self._work = running_time_s(), start_task(self._keep(keeper), "backup")
         elif (

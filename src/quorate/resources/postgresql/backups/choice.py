@@ -84,7 +84,7 @@ def _candidates(catalog: Catalog, writer: Writer | None, target: RestoreTarget) 
         raise ResourceFailed(f"the repository has no backup {target.backup}".rstrip())
     if target.time_s:
         if target.time_s < (first_s := min(one.shown.ended_s for one in backups)):
-            raise ResourceFailed(f"no backup has ended before this time; the earliest is {time_text(first_s)}")
+            raise ResourceFailed(f"no backup has finished before this time; the earliest is {time_text(first_s)}")
         return [one for one in backups if one.shown.ended_s <= target.time_s]
     return [one for one in backups if target.backup or one.database == catalog.databases[-1]]
 
