@@ -132,7 +132,7 @@ def test_unfinished_restart_says_what_goes_on_and_what_remains(
         shown = line.run("replica", "restart", "db", "--timeout", timeout, status=status)
     finally:
         signal.signal(signal.SIGINT, former)
-    assert "the restart of the replica on node2 goes on in the cluster" in shown
+    assert "the restart of the replica on node2 continues in the cluster" in shown
     assert "then run: quorate replica restart db --node node3 --wait; then run: quorate group move db --wait" in shown
 
 

@@ -147,7 +147,7 @@ def test_request_that_cannot_be_repeated_is_reported_if_its_answer_was_lost(node
         nodes.call(nodes.first.drop_next_answer)
         with pytest.raises(OutcomeUnknown) as caught:
             cluster.ask(NewToken, "POST", "tokens", body=TokenRequest())
-        assert caught.value.problems[0].remedy == "look if the change was made; if not, send the request again"
+        assert caught.value.problems[0].remedy == "check whether the change was made; if not, send the request again"
 
 
 def test_lost_cluster_is_reported_when_the_patience_is_over(nodes: TwoNodes) -> None:

@@ -133,7 +133,7 @@ def test_scheduled_drills_take_the_nodes_in_turn(cluster: Cluster) -> None:
 
 def test_drill_fails_at_its_time_limit_and_says_what_has_not_happened(cluster: Cluster) -> None:
     assert ending_of(cluster.view, DRAIN, (), BEGAN_S + LIMIT_S - 1) is None
-    stays = Ending("failed", "the node did not carry it out, or did not return in time")
+    stays = Ending("failed", "the node did not execute it, or did not return in time")
     assert ending_of(cluster.view, DRAIN, (), BEGAN_S + LIMIT_S) == stays
     cluster.assigned(2, number=2)
     idle = Ending("failed", "these groups did not work again in time: g")

@@ -69,7 +69,7 @@ def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspensi
         until("the incident is recorded", lambda: bool(incidents(cluster).keys() - known.keys()))
         (sentence,) = (text for own, text in incidents(cluster).items() if own not in known)
         assert sentence.startswith("all networks were down for ")
-        assert "2 groups were suspended and went on; group strict is online on node2" in sentence
+        assert "2 groups were suspended and resumed; group strict is online on node2" in sentence
         assert {node: cluster.lease(node).incarnation_hash for node in NODES} == incarnations
         for resource in listed(cluster, "node1", "resources", "resource", "list"):
             if resource["group"] in {"echo", "strict"}:

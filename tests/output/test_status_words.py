@@ -27,7 +27,7 @@ def after(*lines: str) -> ReaderStage:
 @pytest.mark.parametrize(
     ("up", "further", "words"),
     [
-        (2, 1, "2 of 2 voters up; one may fail, because the light witness lets the other go on alone"),
+        (2, 1, "2 of 2 voters up; one may fail, because the light witness lets the other continue alone"),
         (2, 0, "2 of 2 voters up, 2 needed; none may fail; votes are static"),
         (1, 0, "1 of 2 voters up, 2 needed; no majority; votes are static"),
     ],

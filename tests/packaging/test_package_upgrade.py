@@ -92,7 +92,11 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
     lab.kill(1, ["host"])
     until("the node runs completely", lambda: len(processes(lab)) == len(before), LIMIT_S)
     assert set(processes(lab).values()) == {FORMER}, "a process that starts again has the version of its node"
-    until("the status names the newer version", lambda: f"use {NEWER}, while all groups run on" in status(lab), LIMIT_S)
+    until(
+        "the status names the newer version",
+        lambda: f"use {NEWER}, while all groups keep running" in status(lab),
+        LIMIT_S,
+    )
     until("the program runs again", lambda: execute(lab, 1, f"{SLEEPER} || true") != "", LIMIT_S)
     program = execute(lab, 1, SLEEPER)
     broken = "mkdir -p 0.3/bin; printf '#!/bin/sh\\necho broken >&2; exit 1' >0.3/bin/python; chmod +x 0.3/bin/python"

@@ -46,14 +46,14 @@ QUERY_PARAMETERS: Final = {
         "The `digest` of a preview. The change is made only if its effects are still the same."
     ),
     "change_id": QueryParameter(
-        "An id that the client has chosen: a ULID with the present time. If the client sends the request again with "
+        "An id that the client has chosen: a ULID with the current time. If the client sends the request again with "
         "the same id, the change is made only once.",
         {"type": "string", "pattern": CHANGE_ID_PATTERN},
     ),
     "follow": QueryParameter(
         "Change nothing, and wait for the effect of the change `change_id`. The value is the `id` in its answer."
     ),
-    "ignore_locked": QueryParameter("Carry out the request even if a resource forbids it with a lock.", _FLAG),
+    "ignore_locked": QueryParameter("Execute the request even if a resource forbids it with a lock.", _FLAG),
     "force": QueryParameter("Stop the instances of a group although other groups need them.", _FLAG),
     "ignore_agent": QueryParameter(
         "Accept the resource even if its OCF agent refuses the properties, or if no node has its systemd unit.", _FLAG
@@ -65,7 +65,7 @@ QUERY_PARAMETERS: Final = {
     "now": QueryParameter("Start without waiting for dependencies or the start order.", _FLAG),
     "to": QueryParameter("The name of the node on which the group should start."),
     "accept_loss": QueryParameter(
-        "Go on without the missing replicas, although changes that only these replicas have are lost.", _FLAG
+        "Continue without the missing replicas, although changes that only these replicas have are lost.", _FLAG
     ),
     "on": QueryParameter("The name of the resource on which the other one would depend.", required=True),
     "path": QueryParameter("The path of the file or directory.", required=True),
@@ -86,7 +86,7 @@ QUERY_PARAMETERS: Final = {
     "until": QueryParameter("The last revision, or the id of its change. The default is the newest revision."),
     "kinds": QueryParameter("Send only events of these kinds, which are separated by commas."),
     "month": QueryParameter(
-        "The month, such as 2026-12. Without it, the present month.", {"type": "string", "pattern": MONTH_PATTERN}
+        "The month, such as 2026-12. Without it, the current month.", {"type": "string", "pattern": MONTH_PATTERN}
     ),
     "after": QueryParameter(
         "The last object that the client has received. The answer continues after it. A group or resource is given by "

@@ -154,7 +154,7 @@ def ending_of(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption
         return None
     if idle:
         return Ending("failed", f"these groups did not work again in time: {', '.join(idle)}")
-    return Ending("failed", "the node did not carry it out, or did not return in time")
+    return Ending("failed", "the node did not execute it, or did not return in time")
 
 
 def _has_happened(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption]) -> bool:

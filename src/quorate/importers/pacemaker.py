@@ -33,7 +33,7 @@ from quorate.schema.configuration import Configuration
 DEFAULTS: Final = (
     "Every resource gets health checks, also without a monitor operation.",
     "Without migration-threshold, a group moves after three restarts in 15 minutes. A failed start counts as one.",
-    "If a resource fails for good, its whole group moves. The number of such moves is limited (failover_threshold).",
+    "If a resource fails permanently, its whole group moves. The number of such moves is limited (failover_threshold).",
     "Without a timeout, an agent gets the time that it proposes itself, and not 20 s.",
     "Without on-fail, a resource that does not stop is killed, or its group waits. Its node is not fenced.",
     "A group does not move only to spread the load.",

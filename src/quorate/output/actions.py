@@ -133,7 +133,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
     ),
     ("groups", "start"): Action("Start {}", override="--ignore-locked", override_query=_IGNORE_LOCKED, opposite="stop"),
     ("groups", "accept-loss"): Action(
-        "Let {} go on without missing replicas",
+        "Let {} continue without missing replicas",
         "All changes are lost that only the missing replicas have.",
         query={"accept_loss": "true"},
         options=lambda _: ("--accept-loss",),
@@ -198,7 +198,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
     ),
     ("nodes", "confirm-off"): Action(
         "Confirm that {} is off",
-        "Its groups start on other nodes at once. If the machine still runs, they run twice, and data can be "
+        "Its groups start on other nodes immediately. If the machine still runs, they run twice, and data can be "
         "destroyed. So look at the machine, or pull its plug.",
         body=lambda form: {"name": form.get("object", "")},
         short="Confirm that it is off",
@@ -207,14 +207,14 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
     ),
     ("nodes", "fence"): Action(
         "Fence {}",
-        "Its fence device switches the node off at once, as in a power loss. For a planned stop, use Stop.",
+        "Its fence device switches the node off immediately, as in a power loss. For a planned stop, use Stop.",
         role="administrator",
         waits=False,
         is_final=True,
     ),
     ("nodes", "evict"): Action(
         "Evict {}",
-        "The node leaves the cluster for good. To come back, it must join again.",
+        "The node leaves the cluster permanently. To come back, it must join again.",
         body=lambda form: {"force": bool(form.get(OVERRIDE))},
         override="--force",
         role="administrator",

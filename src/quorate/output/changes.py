@@ -26,7 +26,7 @@ class ChangeLine(LocalValue):
 
 _VERBS: Final = {
     "add dependency": "added a dependency to",
-    "back up": "made a backup of",
+    "back up": "created a backup of",
     "cancel move": "cancelled the move of",
     "apply": "applied the configuration file of",
     "change": "changed",

@@ -363,7 +363,7 @@ _SERVICES: Final = (
         "The cluster runs a virtual machine of libvirt.",
         (
             _NAME,
-            Question("definition", "Definition", "a file on every node, made with virsh dumpxml", option="--vm"),
+            Question("definition", "Definition", "a file on every node, created with virsh dumpxml", option="--vm"),
             Question("domain", "Name in libvirt", "empty: the name of the group", is_optional=True),
             _HEALTH,
         ),

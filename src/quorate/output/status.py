@@ -52,7 +52,7 @@ def _votes(store: StoreView) -> str:
     up = f"{len(store.voters_up)} of {counted(len(store.voters), 'voter')} up"
     spare = len(store.voters_up) - store.majority
     if store.further_losses > max(spare, 0):
-        return f"{up}; one may fail, because the light witness lets the other go on alone"
+        return f"{up}; one may fail, because the light witness lets the other continue alone"
     outlook = "no majority" if spare < 0 else f"{store.further_losses or 'none'} may fail"
     return f"{up}, {store.majority} needed; {outlook}" + ("; votes are static" if store.votes == "static" else "")
 

@@ -61,7 +61,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.ABSOLUTE_PATH,
             path_use=PathUse.ROOT_OBEYS,
             default="",
-            words="file from which a node imports the image if it does not have it, made with `podman save`; empty: "
+            words="file from which a node imports the image if it does not have it, created with `podman save`; empty: "
             "the node downloads the image",
         ),
         PropertyDefinition(

@@ -98,7 +98,7 @@ MANIFEST: Final = Manifest(
         ENVIRONMENT,
         ms_property(
             "finish_limit_ms",
-            "how long a run may go on when the resource stops; then the program is asked to stop",
+            "how long a run may continue when the resource stops; then the program is asked to stop",
             default=60_000,
             maximum=86_400_000,
         ),
@@ -154,7 +154,7 @@ class ScheduledJob(ResourceType):
         settings, program = self.read_settings(Settings), self._program
         if program is not None and self._plan is not None:
             present_run = asyncio.wait({self._plan}, timeout=settings.finish_limit_ms / 1000)
-            await wait_with_progress(self.context, "the present run goes on", present_run)
+            await wait_with_progress(self.context, "the current run continues", present_run)
             if not self._plan.done():
                 self._plan.cancel()  # so the run has no result, and counts as interrupted
                 await wait_with_progress(self.context, "the program is stopping", program.stop(settings.stop_grace_ms))

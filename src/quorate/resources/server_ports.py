@@ -69,7 +69,7 @@ class ServerPorts:
         pause_s = FIRST_PAUSE_S
         while fault := await self.fault(sandbox):
             if not sandbox.running:
-                raise ResourceFailed("the server exited at once; its messages are in the cluster log")
+                raise ResourceFailed("the server exited immediately; its messages are in the cluster log")
             if fault.startswith(_SHARES):
                 raise ResourceFailed(f"the server {fault}")
             await asyncio.sleep(pause_s)

@@ -64,7 +64,7 @@ MANIFEST: Final = Manifest(
             path_use=PathUse.ROOT_OBEYS,
             required=True,
             example="definition=/etc/quorate/machines/mail.xml",
-            words="file on every node that describes the virtual machine, made with `virsh dumpxml`",
+            words="file on every node that describes the virtual machine, created with `virsh dumpxml`",
         ),
         PropertyDefinition(
             name="migrate_to",

@@ -72,7 +72,7 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
 async def test_status_names_a_node_that_does_not_run_the_installed_version_yet(world: NodeInMemory) -> None:
     await world.put((keys.fact(2, "software"), Software(version="0.1", installed_version="0.2")))
     (found,) = (one for one in cluster_status(world).problems if one.code == "node_runs_former_version")
-    assert found.remedy == "use 0.2, while all groups run on: quorate node upgrade node2 --wait"
+    assert found.remedy == "use 0.2, while all groups keep running: quorate node upgrade node2 --wait"
 
 
 async def test_status_names_a_node_that_is_not_admitted_because_of_its_software(world: NodeInMemory) -> None:

@@ -352,7 +352,7 @@ async def test_locked_resource_prevents_move_and_offline_unless_the_lock_is_igno
     assert "locked" not in show_group(world, "web").flags, "the lock does not return with its node"
 
 
-NEVER_ONLINE = "it has not been online yet with its present configuration"
+NEVER_ONLINE = "it has not been online yet with its current configuration"
 
 
 @pytest.mark.conformance("SP-08")

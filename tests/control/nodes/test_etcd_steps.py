@@ -36,7 +36,7 @@ async def test_status_names_an_unsafe_version_before_a_restart_and_no_command_st
     assert remedies(world)["etcd_step_refused"] == (
         "node2 must not use its etcd 3.6.14: all members must first run 3.5.26 or later, but node1 has 3.5.16, "
         "node2 has 3.5.16, node3 has 3.5.16 → install etcd 3.5.26 or a later 3.5 on node2. When all nodes and the "
-        "witness host run it, go on to the next series of etcd"
+        "witness host run it, continue with the next series of etcd"
     )
     for attempt in (
         run(world, lambda view, at: upgrade_node(view, "node2", at)),

@@ -78,7 +78,7 @@ async def test_either_of_two_nodes_may_fail_while_the_light_witness_permits_both
 @pytest.mark.parametrize(
     ("told", "says"),
     [
-        ({"seen_holder": 1}, "only that node could go on alone"),
+        ({"seen_holder": 1}, "only that node could continue alone"),
         ({"reached": False, "problem": "it is away"}, "does not reach the light witness: it is away"),
         (
             {"record_opened": False, "problem": "the record of the light witness is lost"},

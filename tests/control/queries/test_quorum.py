@@ -313,7 +313,7 @@ async def test_forced_quorum_ends_when_the_lost_nodes_are_evicted(tmp_path: Path
         (reported,) = [problem for problem in cluster_status(world).problems if problem.code == "quorum_forced"]
         assert (
             reported.remedy
-            == "start the lost nodes, and they get the present data. Or evict them: quorate node evict NODE"
+            == "start the lost nodes, and they get the current data. Or evict them: quorate node evict NODE"
         )
         assert step() is None
         await world.delete(f"{keys.SPEC_NODE}2", f"{keys.SPEC_NODE}3")

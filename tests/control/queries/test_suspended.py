@@ -63,7 +63,7 @@ async def test_explanations_say_how_the_groups_of_a_suspended_node_go_on(suspend
     assert (calm.running, strict.running) == (False, False)
     assert calm.headline == "calm is suspended, because its node node2 has no lease."
     assert strict.headline == "strict does not run, because its node node2 has no lease."
-    assert calm.why_not_running[0].startswith("it goes on when its node has a lease again")
+    assert calm.why_not_running[0].startswith("it resumes when its node has a lease again")
     assert strict.why_not_running[0].startswith("the group was killed")
     assert strict.why_not_running[0].endswith("the type of resource strict-program does not allow it")
     assert "repair the networks, or start the other nodes" in calm.what_would_help

@@ -82,7 +82,7 @@ def test_one_node_starts_alone_when_the_record_in_the_bucket_allows_it(beside_a_
         "it writes", lambda: quorate(lab, 2, "group", "create", "written-alone").returncode in {DONE, EXISTS}, LIMIT_S
     )
     lab.power_on(1, PROGRAM)
-    until("either may go on alone", lambda: margin(lab, 1) == (2, 1), LIMIT_S)
+    until("either may continue alone", lambda: margin(lab, 1) == (2, 1), LIMIT_S)
     assert "written-alone" in quorate_output(lab, 1, "group", "list")
 
 

@@ -128,7 +128,7 @@ def test_first_of_two_goes_on_without_a_vote_and_the_last_voter_rejoins(quorum: 
             lab.cut(2, "others")
         cluster.run_node("node2")
         if quorum:  # the record of the witness names node1
-            until_status_says(lab, 2, "Or go on without node1")
+            until_status_says(lab, 2, "Or continue without node1")
             lab.heal()
         until_voting(lab, 1, 2)
         assert cluster.owners_since(began_s) == []

@@ -124,7 +124,7 @@ def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Sce
     two.until("the group answers from the other node", lambda: two.answering() == "node2")
     check_nothing_lost(lost(two, "node2", path).split())
     two.until(
-        "node2 is told to go on alone", lambda: "node2 goes on alone" in str(two.ask("quorum", "show")["sentences"])
+        "node2 is told to go on alone", lambda: "node2 continues alone" in str(two.ask("quorum", "show")["sentences"])
     )
     shown = two.ask("quorum", "show")
     assert (shown["needed"], shown["further_losses"]) == (1, 0)

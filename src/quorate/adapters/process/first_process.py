@@ -66,7 +66,7 @@ def _explain(problem: OSError, user: int) -> str:
     if user == 0 or problem.errno not in (errno.EPERM, errno.EACCES, errno.ENOSPC):
         return str(problem)
     return (
-        f"this machine does not let user {user} make namespaces ({problem}). Start the node as root, or allow user "
+        f"this machine does not let user {user} create namespaces ({problem}). Start the node as root, or allow user "
         "namespaces: see the kernel settings user.max_user_namespaces, kernel.unprivileged_userns_clone and "
         "kernel.apparmor_restrict_unprivileged_userns"
     )

@@ -141,6 +141,6 @@ async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
         except OSError as problem:
             os.close(guard_input)
             os.waitpid(pid, 0)
-            raise LaunchFailed(f"the cgroup {folder} cannot be made: {problem}") from problem
+            raise LaunchFailed(f"the cgroup {folder} cannot be created: {problem}") from problem
 
     return await open_sandbox(helper, OpenSandbox(str(folder)), make)

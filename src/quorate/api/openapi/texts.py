@@ -18,7 +18,7 @@ ABOUT: Final = """Every node offers this API, and any node can answer any reques
 A request that changes the cluster is answered as soon as the change is stored. With `wait_s`, the answer comes when the
 change has taken effect. With `preview`, nothing is changed, and the answer shows the effects.
 
-A request that is not carried out is answered with a list of all problems. Unknown fields and parameters are problems,
+A request that is not executed is answered with a list of all problems. Unknown fields and parameters are problems,
 too.
 
 Read requests with the header `Accept: text/plain` are answered with the text that the command line prints, if the view
@@ -47,7 +47,7 @@ TAGS: Final = (
     _tag("properties", "Properties of all objects."),
     _tag("configuration", "The configuration as a file that people edit."),
     _tag("changes", "Several changes that are made as one, and operations that are under way.", "operations"),
-    _tag("quorum", "Which part of the cluster may go on after a failure."),
+    _tag("quorum", "Which part of the cluster may continue after a failure."),
     _tag("networks", "Networks, network interfaces, and the paths between nodes.", "interfaces", "paths"),
     _tag("fence", "Fence devices, which power off unreachable nodes."),
     _tag("checks", "What every node tests about itself, so that groups leave failing nodes."),
@@ -82,12 +82,12 @@ ANSWERS: Final[Mapping[int, FailureAnswer]] = {
     403: FailureAnswer("NotAllowed", "The caller may not send this request. Nothing was changed."),
     404: FailureAnswer("NotFound", "An object that the request names does not exist. Nothing was changed.", True),
     409: FailureAnswer(
-        "Conflict", "The present state of the cluster does not allow this request. Nothing was changed.", True
+        "Conflict", "The current state of the cluster does not allow this request. Nothing was changed.", True
     ),
     413: FailureAnswer("TooLarge", "The body of the request is too large. Nothing was changed.", if_changes=True),
     422: FailureAnswer("WrongRequest", "The request is wrong. Nothing was changed."),
     500: FailureAnswer("Fault", "Quorate has a fault. The result of the request is not known."),
-    503: FailureAnswer("Unavailable", "The node cannot carry out the request now. Nothing was changed."),
+    503: FailureAnswer("Unavailable", "The node cannot execute the request now. Nothing was changed."),
     504: FailureAnswer("ResultUnknown", "The answer was lost. The result of the request is not known."),
 }
 """The answers to failed requests, by status."""

@@ -91,7 +91,7 @@ def _backup_metrics(view: ClusterView) -> Iterator[Metric]:
     )
     if status is not None and status.at_s:
         yield GaugeMetricFamily(
-            "quorate_cluster_last_backup_timestamp_seconds", "When the last scheduled backup was made.", status.at_s
+            "quorate_cluster_last_backup_timestamp_seconds", "When the last scheduled backup was created.", status.at_s
         )
 
 

@@ -90,7 +90,7 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, st
     if wanted and fact.exhausted and fact.state in STOPPED_STATES:
         yield ("failed_for_good" if resource.critical else "failed_not_critical"), fact.detail
     if on_probation(view, most_active(view, resource)):
-        yield "on_probation", "it has not been online yet with its present configuration"
+        yield "on_probation", "it has not been online yet with its current configuration"
 
 
 def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem]) -> list[Problem]:

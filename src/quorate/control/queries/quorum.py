@@ -151,9 +151,11 @@ def _light_pair(view: ClusterView) -> list[str]:
     spec = view.quorum_spec
     if len(view.authority.voters) == 1:
         alone = node_name(view, min(view.authority.voters))
-        return [f"Node {alone} goes on alone. The light witness at {spec.path} names it, so no other node can go on."]
+        return [
+            f"Node {alone} continues alone. The light witness at {spec.path} names it, so no other node can continue."
+        ]
     first = f"Before that, it must be the first to write its name to the light witness at {spec.path}."
-    return [f"If one node is lost, the other node goes on alone. {first}"]
+    return [f"If one node is lost, the other node continues alone. {first}"]
 
 
 def would_hold(context: Context, without: tuple[str, ...]) -> LossAnswer:

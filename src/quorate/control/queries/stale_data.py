@@ -99,7 +99,7 @@ def remedy_by_force(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
     if absent:
         they, are = ("it has", "is") if len(forcing.absent) == 1 else ("they have", "are")
         condition = (
-            f"Or go on without {absent}, and lose the changes that only {they}. "
+            f"Or continue without {absent}, and lose the changes that only {they}. "
             f"First make sure that {absent} {are} off, or groups will run twice."
         )
     return (

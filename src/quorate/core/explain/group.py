@@ -234,7 +234,7 @@ def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
     """Return what has become of a group whose owner has no lease."""
     if group.id in view.suspended_groups:
         return (
-            "it goes on when its node has a lease again; it is killed if another node takes it over, or after "
+            "it resumes when its node has a lease again; it is killed if another node takes it over, or after "
             f"{group.suspend_limit_s} s (suspend_limit_s)"
         )
     why = obstacle(view, group.id) or "it has reached its suspend_limit_s, or a part of it could not be frozen"

@@ -49,7 +49,7 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
         return steps + _steps_to_accept_loss(view, group, found)
     if found.positions:
         allow = f"quorate resource set {view.resource_name(found.spec)!r} never_primary_nodes="
-        return [*steps, f"or, to go on with older data, first let all replicas become primary: {allow}"]
+        return [*steps, f"or, to continue with older data, first let all replicas become primary: {allow}"]
     reports = view.replicas.get(found.spec.id, {})
     copies = [node for node in sorted(reports.keys() & view.nodes.keys()) if reports[node].record.complete]
     if others := [node for node in copies if node not in up and node not in awaited]:
@@ -85,7 +85,7 @@ def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaAns
         for needed in missing_proofs_for_loss(view, group.id)
     ]
     go_on = f"quorate group start {group.name!r} --accept-loss"
-    return [*steps, f"or go on without the missing replicas, and lose the changes that only they have: {go_on}"]
+    return [*steps, f"or continue without the missing replicas, and lose the changes that only they have: {go_on}"]
 
 
 def _names(view: ClusterView, nodes: list[int]) -> str:

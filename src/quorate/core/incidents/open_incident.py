@@ -220,7 +220,7 @@ class OpenIncident:
         outcomes = outcome_of(view, others, self.began_s)
         if frozen:
             suspended = f"{counted(len(frozen), 'group')} {'was' if len(frozen) == 1 else 'were'} suspended"
-            outcomes.insert(0, f"{suspended} and went on" if others else f"{suspended}, none was restarted")
+            outcomes.insert(0, f"{suspended} and resumed" if others else f"{suspended}, none was restarted")
         return "; ".join((self._cause(view), *(outcomes or ["no group was affected"])))
 
     def _cause(self, view: ClusterView) -> str:

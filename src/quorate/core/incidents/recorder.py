@@ -250,7 +250,7 @@ class IncidentRecorder:
         made.waits_until_s = now_s + REPORTS_S + min(resumption.suspended_ms / 1000, LONGEST_PAUSE_S)
         name = node_name(view, node)
         made.timeline.add(lapsed_s, name, "suspends")
-        going_on = f", and lets {counted(len(resumption.frozen), 'group')} go on" if resumption.frozen else ""
+        going_on = f", and lets {counted(len(resumption.frozen), 'group')} resume" if resumption.frozen else ""
         made.timeline.add(resumed_s, name, "resumes", frozen=going_on)
         made.add_kills(view, node, resumption, lapsed_s)
         for group in (*resumption.frozen, *resumption.killed):

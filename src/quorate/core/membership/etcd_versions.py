@@ -30,7 +30,7 @@ def step_problems(known: EtcdVersions, machine: str, offered: str) -> list[Probl
         return []
     steps = f"install etcd {step.install} on {machine}"
     if step.everywhere:
-        steps += ". When all nodes and the witness host run it, go on to the next series of etcd"
+        steps += ". When all nodes and the witness host run it, continue with the next series of etcd"
     return [
         error("etcd_step_refused", where=f"node.{machine}", node=machine, version=offered, why=step.why, steps=steps)
     ]

@@ -66,7 +66,7 @@ def vote_obstacle(view: ClusterView, node: int) -> str:
     needs_record = view.quorum_spec.model == "light_witness" and node in settled and len(others) == 1
     if needs_record and not may_go_on_alone(view, min(others)):
         why = light_witness_problem(view) or "its record does not allow that"
-        return f"the light witness would not let {node_title(view, min(others))} go on alone: {why}"
+        return f"the light witness would not let {node_title(view, min(others))} continue alone: {why}"
     return ""
 
 

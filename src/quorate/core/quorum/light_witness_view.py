@@ -84,7 +84,9 @@ def light_witness_problem(view: ClusterView) -> str:
             return fact.problem or "the record of the light witness is not ready yet"
         named = fact.seen_holder or named
     if named != BOTH and len(view.authority.voters) > 1:
-        return f"the record of the light witness names {node_title(view, named)}, so only that node could go on alone"
+        return (
+            f"the record of the light witness names {node_title(view, named)}, so only that node could continue alone"
+        )
     return ""
 
 

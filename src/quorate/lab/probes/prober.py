@@ -174,7 +174,7 @@ def main(arguments: list[str]) -> None:
     parser.add_argument(
         "--record", required=True, type=Path, metavar="FILE", help="append the results to this file, as JSON lines"
     )
-    parser.add_argument("--query", default="", help="the service is a PostgreSQL server that must carry out this query")
+    parser.add_argument("--query", default="", help="the service is a PostgreSQL server that must execute this query")
     given = parser.parse_args(arguments)
     host, separator, port = given.target.rpartition(":")
     if not separator or not port.isdigit():

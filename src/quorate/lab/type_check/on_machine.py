@@ -37,7 +37,7 @@ def check_on_machine(
     if not can_use_namespaces():
         raise LabError("check_needs_root", type=manifest.name)
     name = f"type-{secrets.token_hex(3)}"
-    say("making a machine")
+    say("creating a machine")
     lab = Lab.make(name, 1, "fast", namespaces=True, systemd="unit" in manifest.handle_kinds)
     try:
         target = manifest.name

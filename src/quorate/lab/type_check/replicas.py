@@ -165,7 +165,7 @@ class ReplicaTrial:
             "the processes of the primary are killed": self._kill,
             "a replica loses power": self._loss_of_replica,
             "two nodes lose power, and return in any order": self._loss_of_two,
-            "the next primary loses power while the former one returns": self._loss_during_return,
+            "the next primary loses power while the previous one returns": self._loss_during_return,
             "all nodes lose power at once": self._loss_of_all,
         }
 
@@ -255,7 +255,7 @@ class ReplicaTrial:
         self._scenario.until("another node has the group", lambda: self._owner() != former, READY_LIMIT_S)
         present = self._owner()
         self._lab.power_on(former, PROGRAM)
-        self._scenario.until("the former primary is back", lambda: self._is_up(former), READY_LIMIT_S, eager=True)
+        self._scenario.until("the previous primary is back", lambda: self._is_up(former), READY_LIMIT_S, eager=True)
         time.sleep(self._choose.uniform(0.0, RETURN_S))
         self._lab.power_off(present)
         self._lab.power_on(present, PROGRAM)

@@ -111,7 +111,7 @@ class Trial:
         await self._call(resource, "offline")
         if await self._is_alive(resource):
             raise Broken("is_alive returned True after offline", "let is_alive look only at this resource")
-        await self._require_nothing("after offline", "let offline remove everything that online makes")
+        await self._require_nothing("after offline", "let offline remove everything that online creates")
 
     async def repeats(self) -> None:
         """A second start or stop changes nothing, and the resource can start again after a stop."""
@@ -123,7 +123,7 @@ class Trial:
         await self._come_online(resource)
         await self._call(resource, "terminate")
         await self._call(resource, "terminate")
-        await self._require_nothing("after terminate", "let terminate remove everything that online makes")
+        await self._require_nothing("after terminate", "let terminate remove everything that online creates")
 
     async def notices_end(self) -> None:
         """The end of the program is noticed."""
@@ -189,7 +189,7 @@ class Trial:
             raise Broken(f"the end of all programs left this behind: {_words(self._stays)}", SOLVED_BY_UNKNOWN)
         await self._require_nothing(
             "after a crash and terminate of a new instance",
-            "a new instance has no variables of the former one: let terminate look for what is left",
+            "a new instance has no variables of the previous one: let terminate look for what is left",
         )
 
     async def obeys_lease(self) -> None:

@@ -99,4 +99,4 @@ DESCRIPTION: Final = PropertyDefinition(
 )
 ID: Final = shown("id", "Id", "identifier that never changes")
 NAME: Final = shown("name", "Name", "to change it, use the command rename")
-STATE: Final = shown("state", "State", "present state")
+STATE: Final = shown("state", "State", "current state")

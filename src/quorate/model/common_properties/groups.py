@@ -33,7 +33,7 @@ GROUP_PROPERTIES: Final = (
     settable("required_proof", "",
         "proof that a lost owner runs nothing any more, before the group starts on another node"),
     settable("suspend_limit_s", "",
-        "how long the group may stay frozen on a node without a lease, before it is killed; 0: kill it at once",
+        "how long the group may stay frozen on a node without a lease, before it is killed; 0: kill it immediately",
         0, 3600, "s"),
     settable("anti_affinity_class_names", "AntiAffinityClassNames",
         "anti-affinity classes: groups of the same class run on different nodes if possible", form=PropertyForm.WORD),

@@ -30,8 +30,8 @@ NODE: Final = PropertyClass(
         shown("id", "NodeId", "number of the node, which is never used again"),
         shown("name", "NodeName", "to change it, use the command rename"),
         STATE,
-        shown("node_instance_id", "NodeInstanceID", "present incarnation of the node"),
-        shown("dynamic_weight", "DynamicWeight", "present votes of the node"),
+        shown("node_instance_id", "NodeInstanceID", "current incarnation of the node"),
+        shown("dynamic_weight", "DynamicWeight", "current votes of the node"),
         shown(
             "node_drain_status",
             "NodeDrainStatus",

@@ -12,7 +12,7 @@ PROBLEMS: Final[Messages] = {
     "link_used_up": Message(
         "this link does not work any more",
         cause="A link signs in once, and only within a minute.",
-        remedy="make a new link: quorate console",
+        remedy="create a new link: quorate console",
         status=403,
     ),
     "only_for_console": Message(
@@ -28,14 +28,14 @@ PROBLEMS: Final[Messages] = {
     ),
     "role_needed": Message(
         "the role of {name} is not clear",
-        cause="Without a role, a person keeps that of the present password or certificates. But this person is new, or "
+        cause="Without a role, a person keeps that of the current password or certificates. But this person is new, or "
         "has certificates with different roles.",
         remedy="add --role viewer, --role operator or --role administrator",
     ),
     "too_many_certificates": Message(
         "{name} has {most} valid certificates already",
         cause="The number is limited, so that one transaction can always revoke all certificates of a person.",
-        remedy="choose another name, or revoke the present certificates: quorate user revoke {name}",
+        remedy="choose another name, or revoke the current certificates: quorate user revoke {name}",
     ),
     "access_ended": Message(
         "the access of {caller} has ended while this request was under way",
@@ -63,11 +63,11 @@ PROBLEMS: Final[Messages] = {
     "sign_in_delayed": Message(
         "too many wrong passwords came from this address",
         cause="Each further wrong password makes the wait longer, so that nobody can try many passwords.",
-        remedy="try again in {seconds} s, or make a link: quorate console",
+        remedy="try again in {seconds} s, or create a link: quorate console",
         status=429,
     ),
     "too_many_links": Message(
-        "{caller} has made {most} links for the console within a minute",
+        "{caller} has created {most} links for the console within a minute",
         cause="Each link is a write in the cluster database, so the number is limited.",
         remedy="try again in a minute",
         status=429,
@@ -149,7 +149,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "not_forwardable": Message(
         "a node cannot send this request on behalf of somebody else",
-        cause="Nodes forward only requests that a certain node must carry out, such as the stop of this node.",
+        cause="Nodes forward only requests that a certain node must execute, such as the stop of this node.",
         remedy="send the request directly, with your own certificate",
         status=403,
     ),
@@ -157,7 +157,7 @@ PROBLEMS: Final[Messages] = {
         "the cluster database did not answer: the change may have been made, or may still be made",
         cause="The connection to the cluster database broke while the change was being written. The change is never "
         "made twice.",
-        remedy="look if the change was made; if not, run the command again",
+        remedy="check whether the change was made; if not, run the command again",
     ),
     "replica_behind": Message(
         "this node's cache of the cluster database is not up to date",
@@ -173,7 +173,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "secret_missing": Message(
         "{secret} has no value",
-        cause="The history contains no secret values, and a backup contains them only if it was made with a "
+        cause="The history contains no secret values, and a backup contains them only if it was created with a "
         "pass phrase. So a restored or reverted object can lack its secret values.",
         remedy="set the missing value: {command}",
     ),
@@ -196,7 +196,7 @@ PROBLEMS: Final[Messages] = {
         "the cluster database cannot be reached, so nothing was changed",
         cause="Without a majority of the voters, the cluster database accepts no changes.",
         remedy="repair the network, or start more nodes; `quorate status` says what is missing. Only if too "
-        "many nodes are lost for good, go on without them: quorate cluster start --force-quorum --without NODE",
+        "many nodes are lost permanently, continue without them: quorate cluster start --force-quorum --without NODE",
     ),
     "store_with_damaged_member": Message(
         "an etcd member is damaged, so changes are not possible",
@@ -262,7 +262,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "token_author_without_access": Message(
         "this token was revoked with the access of the user who created it",
-        cause="The certificate or password with which the token was made was revoked or replaced, or has expired.",
+        cause="The certificate or password with which the token was created was revoked or replaced, or has expired.",
         remedy=_JOIN_AGAIN,
     ),
     "token_revoked": Message(
@@ -294,7 +294,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "witness_outdated": Message(
         "{witness} is not the witness host of this cluster, and the shared keys have been replaced since it joined",
-        cause="When the shared keys are replaced, only the nodes and the present witness host get the new keys.",
+        cause="When the shared keys are replaced, only the nodes and the current witness host get the new keys.",
         remedy="to make the machine the witness host, run on it: quorate witness leave CLUSTER. Then join again "
         "with a new token",
         status=403,

@@ -32,7 +32,7 @@ PROBLEMS: Final[Messages] = {
     "backup_incomplete": Message(
         "{kind} {name} is missing in the backup",
         cause="Another object in the backup needs the missing object. Somebody has changed the backup, or the "
-        "cluster was already damaged when the backup was made.",
+        "cluster was already damaged when the backup was created.",
         remedy="use another backup",
     ),
     "backup_newer": Message(
@@ -62,7 +62,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "backup_too_large": Message(
         "the backup has {objects} objects, but at most {most} can be restored",
-        cause="The limit protects the cluster from archives that somebody made to overload it.",
+        cause="The limit protects the cluster from archives that somebody crafted to overload it.",
         remedy="use another backup",
     ),
     "backup_unreadable": Message(
@@ -82,7 +82,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_not_kept": Message(
         "the change of revision {revision} cannot be reverted: it was too large to keep its values",
-        cause="The history keeps the former values of a change only up to a limit, because they fill the cluster "
+        cause="The history keeps the previous values of a change only up to a limit, because they fill the cluster "
         "database.",
         remedy="make the opposite change with a command, or restore a backup: quorate cluster restore FILE",
     ),
@@ -115,7 +115,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "cluster_node_up": Message(
         "the restore must be confirmed, because it also changes the other nodes: {nodes}",
-        cause="These nodes use the restored data at once, and their users may not know about the restore.",
+        cause="These nodes use the restored data immediately, and their users may not know about the restore.",
         remedy="check with --preview what the restore changes",
         status=409,
     ),
@@ -172,7 +172,7 @@ PROBLEMS: Final[Messages] = {
     "history_start_missing": Message(
         "the field 'since' is missing",
         cause="The request compares the configurations at two times, and the field 'since' names the earlier "
-        "one. Without a later time, the present configuration is used.",
+        "one. Without a later time, the current configuration is used.",
         remedy="set 'since' to a revision or to the id of a change: quorate history list shows both",
     ),
     "later_change_lost": Message(
@@ -235,13 +235,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "pass_phrase_unusable": Message(
         "the pass phrase cannot be used: {problem}",
-        cause="Quorate makes the key for the secrets from the pass phrase and from data in the archive. These "
+        cause="Quorate derives the key for the secrets from the pass phrase and from data in the archive. These "
         "data in the archive are damaged.",
         remedy="use another backup, or restore it without its secrets",
     ),
     "pass_phrase_wrong": Message(
         "{secret} cannot be decrypted with this pass phrase: {problem}",
-        cause="The backup was made with another pass phrase, or it is damaged.",
+        cause="The backup was created with another pass phrase, or it is damaged.",
         remedy="give the pass phrase of the backup. Without a pass phrase, the secrets are not restored",
     ),
     "resource_type_form": Message(
@@ -262,11 +262,11 @@ PROBLEMS: Final[Messages] = {
     ),
     "revision_unknown": Message(
         "there is no revision {revision} yet",
-        cause="Each change of the cluster database makes a new revision.",
+        cause="Each change of the cluster database creates a new revision.",
         remedy="give a revision of at most {newest}, which is the newest one",
     ),
     "secret_kept": Message(
-        "{secret} keeps its present value",
+        "{secret} keeps its current value",
         cause="The value in the backup was not read, because the pass phrase is missing, or the backup has no secrets.",
         remedy="if the backup has another value, set that value again: {command}",
     ),

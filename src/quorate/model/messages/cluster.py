@@ -216,7 +216,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "name_being_published": Message(
         "the new name is stored; clients can use {names} within a few seconds",
-        cause="The DNS names of the cluster follow its name. Clients that remember the former name cannot use it any "
+        cause="The DNS names of the cluster follow its name. Clients that remember the previous name cannot use it any "
         "more.",
         remedy="if `quorate status` reports that DNS refuses the new name, allow it on the DNS server",
     ),
@@ -301,8 +301,8 @@ PROBLEMS: Final[Messages] = {
     "site_certificate_expires": Message(
         "the site's certificate at the cluster's own address expires at {at}",
         cause="An administrator gave this certificate, so the cluster does not renew it.",
-        remedy="give a new one: quorate cluster set-certificate CERTIFICATE KEY; or let the cluster make one: quorate "
-        "cluster set-certificate --automatic",
+        remedy="give a new one: quorate cluster set-certificate CERTIFICATE KEY; or let the cluster create one: "
+        "quorate cluster set-certificate --automatic",
     ),
     "site_certificate_known": Message(
         "an evicted machine knows the private key of the site's certificate",

@@ -39,7 +39,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "certificate_action_form": Message(
         "the command needs either two files or the option --automatic",
-        cause="The cluster uses either the certificate and key that you give, or makes a certificate itself.",
+        cause="The cluster uses either the certificate and key that you give, or creates a certificate itself.",
         remedy="give the certificate and then its key, or only --automatic",
     ),
     "cluster_name_differs": Message(
@@ -64,9 +64,9 @@ PROBLEMS: Final[Messages] = {
     "force_quorum_missing": Message(
         "the option --force-quorum is missing",
         cause="A cluster starts when its nodes start. This command is only for a cluster that has lost its majority "
-        "for good.",
+        "permanently.",
         remedy="start the nodes: quorate node run, or systemctl start quorate. Use --force-quorum only if the majority "
-        "is lost for good",
+        "is lost permanently",
     ),
     "group_deletion_not_confirmed": Message(
         "the command deletes group {group} with all its resources",
@@ -80,7 +80,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "light_witness_record_stays": Message(
         "the light witness is declared lost, so its record does not change",
-        cause="With the old record, a lost node that starts again may go on alone.",
+        cause="With the old record, a lost node that starts again may continue alone.",
         remedy="make sure that this record is deleted before you start a lost node; otherwise, there can be two "
         "clusters",
     ),
@@ -178,7 +178,7 @@ PROBLEMS: Final[Messages] = {
     "setup_step_failed": Message(
         "{machine}: `{command}` has failed: {problem}",
         cause="The steps before this one are done, and are not repeated.",
-        remedy="remove the cause, and run the same command again: it goes on from here",
+        remedy="remove the cause, and run the same command again: it continues from here",
     ),
     "usage": Message(
         "{command}: {problem}",
@@ -210,7 +210,7 @@ PROBLEMS: Final[Messages] = {
     "upgrade_command_failed": Message(
         "the command for {node!n} failed: {why}",
         cause="The upgrade stops here. The nodes before it are upgraded, and this one and the others are not.",
-        remedy="repair the cause, then give the same command again; --node NODE upgrades single nodes",
+        remedy="repair the cause, then run the same command again; --node NODE upgrades single nodes",
     ),
     "upgrade_placeholder": Message(
         "the command contains {{{placeholder}}}, which stands for nothing",
@@ -225,7 +225,7 @@ PROBLEMS: Final[Messages] = {
     "upgrade_stopped": Message(
         "the upgrade has stopped at {node!n} after {seconds} s: {why}",
         cause="The next step would have cost the redundancy of the cluster, or the node did not come back.",
-        remedy="see the problems: quorate status. Then give the same command again",
+        remedy="see the problems: quorate status. Then run the same command again",
     ),
     "support_target_unfit": Message(
         "{path} cannot be written as a new file",

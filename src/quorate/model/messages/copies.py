@@ -66,7 +66,7 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "service_without_copies": Message(
-        "a service made with {option:OPTION} must be active on one node only, so it cannot be cloned",
+        "a service created with {option:OPTION} must be active on one node only, so it cannot be cloned",
         remedy="leave out --copies. It goes with --unit, --program, --agent and --container",
         cause="Disks, shares, virtual machines and addresses exist once. Databases have replicas instead.",
     ),
@@ -78,7 +78,7 @@ PROBLEMS: Final[Messages] = {
     "copy_cannot_start": Message(
         "group {group:GROUP} can have no instance on {node}: {reason:REASON}",
         remedy="{steps:what lets the node take the group}",
-        cause="The node takes no groups at present, or lacks something that the group needs.",
+        cause="The node currently takes no groups, or lacks something that the group needs.",
         status=409,
     ),
     "copies_missing": Message(

@@ -21,7 +21,7 @@ EVENTS: Final[Messages] = {
     "cluster_renamed": Message("cluster {former} was renamed to {name}", cause=BY_HAND),
     "coordinator_changed": Message(
         "{name!n} is the coordinator now (epoch {epoch:NUMBER})",
-        cause="The former coordinator failed, was stopped, or gave its role to this node.",
+        cause="The previous coordinator failed, was stopped, or gave its role to this node.",
     ),
     "embedded_failure": Message(
         "something inside resource {name} failed: {detail}",
@@ -63,7 +63,7 @@ EVENTS: Final[Messages] = {
     "group_deleted": Message("group {name} was deleted", cause=BY_HAND),
     "group_leaving": Message(
         "group {name} moves from {owner!n} to {to!n}: {cause}",
-        cause="The group first stops on its present owner, and is then assigned to the other node.",
+        cause="The group first stops on its current owner, and is then assigned to the other node.",
     ),
     "group_renamed": Message("group {former} was renamed to {name}", cause=BY_HAND),
     "incident": Message(
@@ -137,10 +137,10 @@ EVENTS: Final[Messages] = {
         "{name!n} is down, and there is a better proof now that nothing runs there: {proof}",
         cause="Groups that wait for this proof (`required_proof`) can start on other nodes now.",
     ),
-    "node_evicted": Message("{name!n} was evicted", cause="The cluster has removed the node for good."),
+    "node_evicted": Message("{name!n} was evicted", cause="The cluster has removed the node permanently."),
     "node_leaving_for_good": Message(
         "{name!n} is being evicted",
-        cause="Somebody requested that the cluster removes the node for good. First, all groups leave the node.",
+        cause="Somebody requested that the cluster removes the node permanently. First, all groups leave the node.",
     ),
     "node_paused": Message("{name!n} is paused", cause="The node takes no groups until it is resumed."),
     "node_quarantined": Message(
@@ -161,7 +161,7 @@ EVENTS: Final[Messages] = {
     ),
     "node_suspension_ended": Message(
         "{name!n} is not suspended any more",
-        cause="The node has a lease again and its groups go on, or it has killed them. An incident will say which.",
+        cause="The node has a lease again and its groups resume, or it has killed them. An incident will say which.",
     ),
     "node_up": Message("{name!n} is up", cause="The node was admitted to the cluster, and can take groups."),
     "quarantine_cleared": Message(
@@ -170,7 +170,7 @@ EVENTS: Final[Messages] = {
     ),
     "quorum_changed": Message("the quorum settings were changed: {fields:PROPERTIES}", cause=BY_HAND),
     "reconnected": Message(
-        "earlier events may be missing. Read the present state of the cluster",
+        "earlier events may be missing. Read the current state of the cluster",
         cause="The client has just begun to watch, or it was disconnected for so long that this node has deleted older "
         "events. Or another node answers now, or the daemon of the node restarted.",
     ),
@@ -221,7 +221,7 @@ EVENTS: Final[Messages] = {
 
 STEPS: Final[Messages] = {
     "assigned": Message("becomes the owner of group {group}", cause="The group starts on this node."),
-    "coordinating": Message("becomes the coordinator", cause="The former coordinator failed or was stopped."),
+    "coordinating": Message("becomes the coordinator", cause="The previous coordinator failed or was stopped."),
     "declared_down": Message(
         "is declared down: {proof}", cause="From now on, other nodes can take the groups of the lost node."
     ),
@@ -245,7 +245,7 @@ STEPS: Final[Messages] = {
     ),
     "leaves": Message(
         "group {group} starts to move to {to!n}",
-        cause="Before the group starts on its new owner, it stops on its former owner.",
+        cause="Before the group starts on its new owner, it stops on its previous owner.",
     ),
     "kills": Message(
         "kills group {group}: {reason}", cause="A node without a lease kills each group that it cannot keep frozen."
@@ -260,13 +260,13 @@ STEPS: Final[Messages] = {
         cause="Groups that wait for this proof (`required_proof`) can start on other nodes now.",
     ),
     "resumes": Message(
-        "has a lease again{frozen:[, and lets N groups go on]}",
+        "has a lease again{frozen:[, and lets N groups resume]}",
         cause="No other node had taken over the groups of the node.",
     ),
     "silent": Message("sends its last heartbeat", cause="The incident began with the last heartbeat of the lost node."),
     "stopped": Message(
         "group {group} has stopped",
-        cause="The group has stopped on its former owner, and can start on its next owner now.",
+        cause="The group has stopped on its previous owner, and can start on its next owner now.",
     ),
     "suspends": Message(
         "has no lease any more, and suspends its groups",

@@ -37,7 +37,7 @@ PROBLEMS: Final[Messages] = {
     "group_in_other_set": Message(
         "group {group} is already in group set {set}",
         cause="A group can be in one group set only.",
-        remedy="remove the group from its present group set first",
+        remedy="remove the group from its current group set first",
     ),
     "group_leaves_node": Message(
         "group {group} is leaving {node!n}",
@@ -130,12 +130,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "replica_node_down": Message(
         "{node!n} is down, so its replica of group {group} does not run",
-        cause="A replica runs only while its node is up. It then starts with the present settings.",
+        cause="A replica runs only while its node is up. It then starts with the current settings.",
         remedy="{steps:start the node}",
     ),
     "replica_gets_copy": Message(
         "the replica of group {group} on {node!n} is being resynced",
-        cause="The replica does not have all data yet. It then starts with the present settings.",
+        cause="The replica does not have all data yet. It then starts with the current settings.",
         remedy="wait until the replica is in sync: quorate replica list {group!q}",
     ),
     "replica_copy_fails": Message(
@@ -161,12 +161,12 @@ PROBLEMS: Final[Messages] = {
         "--wait",
     ),
     "restart_unfinished": Message(
-        "the {step:STEP} goes on in the cluster, but no further step of the restart of group {group} will begin",
+        "the {step:STEP} continues in the cluster, but no further step of the restart of group {group} will begin",
         cause="The command was interrupted, or it timed out. The command starts each step, not the cluster.",
         remedy="{steps:wait until this step has ended, then run the commands for the remaining steps}",
     ),
     "replica_request_goes_on": Message(
-        "the cluster goes on with the replica on {node!n}; now it is {state}",
+        "the cluster continues with the replica on {node!n}; now it is {state}",
         cause="The command timed out before the replica had restarted, or had finished its resync.",
         remedy="see how far it is: quorate replica list {group!q}",
     ),
@@ -188,7 +188,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "replica_keeps_settings": Message(
         "the restart on {node!n} has failed: {why}",
-        cause="The server did not start with the new settings, so it has started with its former ones.",
+        cause="The server did not start with the new settings, so it has started with its previous ones.",
         remedy="correct the settings, and repeat the command; see the replicas: quorate replica list {group!q}",
     ),
     "replica_not_back": Message(
@@ -223,7 +223,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "operation_not_under_way": Message(
         "no operation with the id {id} is under way",
-        cause="The operation has ended, or the id belongs to a change that took effect at once.",
+        cause="The operation has ended, or the id belongs to a change that took effect immediately.",
         remedy="see which operations are under way: quorate operation list",
         status=409,
     ),
@@ -263,12 +263,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "no_replica_answered": Message(
         "no replica of group {group} has answered",
-        cause="The cluster goes on with the newest replica that has answered.",
+        cause="The cluster continues with the newest replica that has answered.",
         remedy="start a node that has a replica, and check that the disk with its data is mounted; `quorate explain "
         "group {group!q}` names the nodes",
     ),
     "former_primary_may_run": Message(
-        "nothing proves that the former primary of group {group} on {node!n} has stopped",
+        "nothing proves that the previous primary of group {group} on {node!n} has stopped",
         cause="The node is only unreachable. If it wakes up, its primary could acknowledge more changes, and all of "
         "them would be lost.",
         remedy="start {node!n}; or, if its machine is certainly off: quorate node confirm-off {node!q}, and then "
@@ -293,7 +293,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "adoption_needs_level": Message(
         "data can be adopted only at functional level {level} or higher",
-        cause="A node with an earlier release would go on with its own data.",
+        cause="A node with an earlier release would continue with its own data.",
         remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
         status=409,
     ),

@@ -79,14 +79,14 @@ PROBLEMS: Final[Messages] = {
         remedy="check promotable, promoted-max and drbd_resource. Do not start groups that need two primaries",
     ),
     "import_drbd_outdated": Message(
-        "DRBD has made {name}, because only the node that it names has the newest data",
+        "DRBD has created {name}, because only the node that it names has the newest data",
         cause="DRBD adds this constraint when it loses its peer, and removes it after the next resync.",
         remedy="let both sides become UpToDate first, or set take_over_from to this node",
     ),
     "import_several_disks": Message(
         "group {group} uses more devices of DRBD than the one of resource {name}",
         cause="A group can have one Replicated Disk, and that has one volume.",
-        remedy="put the data on one device, or make a group for each device",
+        remedy="put the data on one device, or create a group for each device",
     ),
     "import_domain": Message(
         "virtual machine {name} got the name {domain}, which is only the name of its file",
@@ -164,8 +164,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_init_script": Message(
         "resource {name} uses the systemd unit {unit} instead of the service {script}",
-        cause="Quorate does not run init scripts. systemd makes a unit for each of them, but does not call its status "
-        "action.",
+        cause="Quorate does not run init scripts. systemd generates a unit for each of them, but does not call its "
+        "status action.",
         remedy="check on each node that the unit exists and knows its process: systemctl status {unit!q}",
     ),
     "import_mac_address": Message(
@@ -197,7 +197,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_monitor_limit": Message(
         "the timeout of the monitor operation of resource {name} was not carried over",
-        cause="Only OCF agents have a timeout for monitor. The other types make their health checks themselves.",
+        cause="Only OCF agents have a timeout for monitor. The other types run their health checks themselves.",
         remedy="usually nothing is necessary. To check the service with a timeout, add health_check and "
         "health_check_timeout_ms",
     ),
@@ -251,14 +251,14 @@ PROBLEMS: Final[Messages] = {
     "import_parameter": Message(
         "{parameter} of resource {name} was not carried over, because the type {type} has no such property",
         cause="Pacemaker passes every parameter to an agent. Quorate accepts only those that the agent declares.",
-        remedy="look for the present name of the parameter: quorate type show {type!q}",
+        remedy="look for the current name of the parameter: quorate type show {type!q}",
     ),
     "import_postgresql": Message(
         "resource {name} uses the type PostgreSQL, which does not read postgresql.conf and pg_hba.conf, and "
         "needs version 15",
         cause="The type replaces the agent, and manages the replication itself.",
         remedy="set access, settings and preload, and check data_folder. Until the group is online, let the node of "
-        "the present primary be the only possible owner",
+        "the current primary be the only possible owner",
     ),
     "import_priorities": Message(
         "the best machine for {name} is not in the file",
@@ -267,7 +267,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_proof_needed": Message(
         "Pacemaker did not fence, but some groups may wait for proof that a lost node is off",
-        cause="Disks, virtual machines, and some units and agents can go on after the lease of their node has expired.",
+        cause="Disks, virtual machines, and some units and agents can stay active after the lease of their node has "
+        "expired.",
         remedy="add fence devices or watchdogs. This command names the groups that need them: quorate status",
     ),
     "import_property_missing": Message(
@@ -283,7 +284,7 @@ PROBLEMS: Final[Messages] = {
     "import_ping": Message(
         "{name} has become the check {check}: one answer is enough, and the group keeps running if no node gets one",
         cause="Pacemaker counts the hosts that answer, and can stop a resource everywhere. A check only moves groups.",
-        remedy="if all hosts must answer, make one check for each host",
+        remedy="if all hosts must answer, create one check for each host",
     ),
     "import_ping_names": Message(
         "{name} was not carried over, because its host_list is not a list of IP addresses",
@@ -312,7 +313,7 @@ PROBLEMS: Final[Messages] = {
         "ADDRESS",
     ),
     "import_redis": Message(
-        "resource {name} uses the type Redis, which does not read redis.conf or the present data, and needs a password",
+        "resource {name} uses the type Redis, which does not read redis.conf or the current data, and needs a password",
         cause="The type replaces the agent, because it knows how old each replica is. A failover can still lose the "
         "newest changes.",
         remedy="set settings, and copy the data. To keep the agent and its files instead, write the type "
@@ -411,7 +412,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_witness": Message(
         "this cluster has two nodes: without a witness, the loss of one node can stop all groups",
-        cause="Corosync can let one of two nodes go on alone. Quorate always needs a majority.",
+        cause="Corosync can let one of two nodes continue alone. Quorate always needs a majority.",
         remedy="add a witness: docs/howto/witness.md",
     ),
 }

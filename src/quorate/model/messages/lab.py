@@ -8,9 +8,9 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "check_needs_root": Message(
-        "this user cannot make the machine on which the resource type {type} would run",
-        cause="With --lab, the type runs on a machine of a lab with its own network and processes. Only root can make "
-        "such a machine, and cgroup v2 must be mounted.",
+        "this user cannot create the machine on which the resource type {type} would run",
+        cause="With --lab, the type runs on a machine of a lab with its own network and processes. Only root can "
+        "create such a machine, and cgroup v2 must be mounted.",
         remedy="run the command with sudo and outside a container, or without --lab",
     ),
     "control_groups_missing": Message(
@@ -61,8 +61,8 @@ PROBLEMS: Final[Messages] = {
         remedy="set QUORATE_LAB to a directory that does not exist",
     ),
     "lab_image_failed": Message(
-        "the image for virtual machines cannot be made: {problem}",
-        cause="A script in the source tree makes the image from Debian's packages, and installs Quorate there.",
+        "the image for virtual machines cannot be built: {problem}",
+        cause="A script in the source tree builds the image from Debian's packages, and installs Quorate there.",
         remedy="run the command from a source tree on Debian, after: scripts/setup etcd namespaces qemu",
     ),
     "lab_incomplete": Message(

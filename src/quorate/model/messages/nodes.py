@@ -247,7 +247,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_must_be_up": Message(
         "{node!n} is down, but must be up for this command",
-        cause="The node itself carries out a part of the command.",
+        cause="The node itself executes a part of the command.",
         remedy="start the node on its machine: systemctl start quorate",
         status=409,
     ),
@@ -318,7 +318,7 @@ PROBLEMS: Final[Messages] = {
     "store_loses_majority": Message(
         "without {node!n}, only {up} of {voters} voters are up (majority: {majority}); until another voter is up, "
         "changes and failovers are not possible",
-        cause="Another voter is already down. The other nodes keep their leases, so their groups go on.",
+        cause="Another voter is already down. The other nodes keep their leases, so their groups keep running.",
         remedy="start another voter soon",
     ),
     "store_member_ahead": Message(
@@ -337,7 +337,7 @@ PROBLEMS: Final[Messages] = {
     "store_member_older": Message(
         "the etcd member of {node!n} does not run: {why}",
         cause="A member with old data could confirm changes that the other members never had. So it waits until "
-        "a majority of the other members can give it the present data.",
+        "a majority of the other members can give it the current data.",
         remedy="start all other voters; the member is then rebuilt automatically; if a voter is lost, run "
         "`quorate node rebuild-member {node!q}`, or see docs/howto/back-up.md",
     ),

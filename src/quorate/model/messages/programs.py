@@ -54,7 +54,7 @@ PROBLEMS: Final[Messages] = {
     "clock_before_certificate": Message(
         "the clock of {node!n} shows {now}, but its certificate is valid only from {begin}",
         cause="The node cannot connect to the cluster database. Its clock is behind, or it was ahead when the "
-        "certificate was made.",
+        "certificate was issued.",
         remedy="set the clock on {node!n}: timedatectl set-ntp true. If the clock is right, run there: quorate node "
         "renew-certificate",
     ),

@@ -16,14 +16,14 @@ PROBLEMS: Final[Messages] = {
         "the last scheduled backup failed on {node!n} at {at}: {reason} (failures in a row: {failures})",
         cause="The coordinator writes scheduled backups. It tries again after at most 5 minutes.",
         remedy="{steps:let the backup directory exist on every node, with enough free space}. Or choose another "
-        "directory: quorate cluster set backup_folder=DIRECTORY. The next backup is made after at most 5 minutes",
+        "directory: quorate cluster set backup_folder=DIRECTORY. The next backup is created after at most 5 minutes",
     ),
     "backup_overdue": Message(
         "the last recorded backup of the schedule is from {at}, but the interval is {interval} min",
         cause="The whole cluster was off, or the cluster database accepts no changes, so the coordinator cannot record "
         "its backups.",
-        remedy="wait up to a minute: the coordinator makes a backup after its start. If the message stays, solve "
-        "the other reported problems. Or make a backup now: quorate cluster backup --to {folder!q}",
+        remedy="wait up to a minute: the coordinator creates a backup after its start. If the message stays, solve "
+        "the other reported problems. Or create a backup now: quorate cluster backup --to {folder!q}",
     ),
     "backup_without_folder": Message(
         "scheduled backups need a directory, but backup_folder is not set",
@@ -223,7 +223,7 @@ PROBLEMS: Final[Messages] = {
         "{type} refuses these properties: {reason}",
         cause="Before a resource is created or changed, its OCF agent checks the properties on the node that "
         "gets the request.",
-        remedy="correct the properties; if they name files on a shared disk, send the command on a node that has "
+        remedy="correct the properties; if they name files on a shared disk, run the command on a node that has "
         "mounted this disk",
     ),
     "nodes_refuse_values": Message(
@@ -263,7 +263,7 @@ PROBLEMS: Final[Messages] = {
         "the resource type {type} changes the machine on which it runs",
         cause="Without --lab, the check calls the code of the type on this machine. Only what the type uses through "
         "its context exists in memory.",
-        remedy="check the type on a machine that is made for it: add --lab to the command",
+        remedy="check the type on a machine that is created for it: add --lab to the command",
     ),
     "type_file_unusable": Message(
         "the file {file} has no resource type that works: {reason}",

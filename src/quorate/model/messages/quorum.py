@@ -10,22 +10,22 @@ PROBLEMS: Final[Messages] = {
     "light_witness_missing": Message(
         "the model light_witness needs a light witness",
         cause="The light witness keeps a record on a share or in an object store. The record decides which of two "
-        "nodes may go on alone.",
+        "nodes may continue alone.",
         remedy="name the light witness with --share, --s3 or --azure",
     ),
     "light_witness_not_two": Message(
         "a light witness needs exactly 2 nodes that may vote (now: {count})",
-        cause="A light witness has no vote. It only lets one of two nodes go on alone.",
+        cause="A light witness has no vote. It only lets one of two nodes continue alone.",
         remedy="with 3 or more voters, no witness is needed; to remove a vote: quorate node set NODE weight=0",
     ),
     "light_witness_trouble": Message(
         "the light witness cannot help now: {why}",
-        cause="Nothing happens while both nodes are up. If one node fails now, the other node cannot go on alone.",
+        cause="Nothing happens while both nodes are up. If one node fails now, the other node cannot continue alone.",
         remedy="make sure that both nodes reach the light witness. For details: quorate quorum show",
     ),
     "light_witness_voter_down": Message(
         "both voters must be up to copy all data; down: {nodes}",
-        cause="With a light witness, either node may have to go on alone, so both nodes need all data.",
+        cause="With a light witness, either node may have to continue alone, so both nodes need all data.",
         remedy="start every voter first",
         status=409,
     ),
@@ -53,7 +53,7 @@ PROBLEMS: Final[Messages] = {
     "quorum_forced": Message(
         "{author} forced the quorum at {at}. The cluster continues with the data of {node!n}, without {lost}",
         cause="A majority of the voters was lost. This warning is shown until the lost nodes are back or evicted.",
-        remedy="start the lost nodes, and they get the present data. Or evict them: quorate node evict NODE",
+        remedy="start the lost nodes, and they get the current data. Or evict them: quorate node evict NODE",
     ),
     "quorum_path_relative": Message(
         "{path} is not an absolute path",

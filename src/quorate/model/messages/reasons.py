@@ -73,7 +73,7 @@ REASONS: Final[Messages] = {
     ),
     "copies_changed": Message(
         "the group changes between running once and running cloned",
-        cause="`copies` was changed from 1 or to 1. Everything that still runs in the former way stops first.",
+        cause="`copies` was changed from 1 or to 1. Everything that still runs in the previous mode stops first.",
     ),
     "copy_absent": Message(
         "{node} has no running instance of {subject:GROUP}",
@@ -112,7 +112,7 @@ REASONS: Final[Messages] = {
     ),
     "destination_lost": Message(
         "the target of the move cannot take the group any more, so the group goes to {node}",
-        cause="The target changed while the group was stopping on its former owner. For example, the target "
+        cause="The target changed while the group was stopping on its previous owner. For example, the target "
         "failed or was paused.",
     ),
     "drain_limit": Message(
@@ -125,14 +125,14 @@ REASONS: Final[Messages] = {
     ),
     "drain_target": Message(
         "{node} is the target of the drain",
-        cause="The request to drain the former owner named this node.",
+        cause="The request to drain the previous owner named this node.",
     ),
     "excluded_this_round": Message(
         "{node} is the node that the group leaves",
         cause="The group has to leave this node, so the cluster is looking for another one.",
     ),
     "failback_barred": Message(
-        "the group should return to {node}, but the present places of other groups prevent it",
+        "the group should return to {node}, but the current places of other groups prevent it",
         cause="The node lacks capacity, or has groups from which this group is kept apart. The next reason in "
         "the list names the obstacle.",
     ),
@@ -180,7 +180,7 @@ REASONS: Final[Messages] = {
     "in_maintenance": Message(
         "{detail:USER} has set the {subject:OBJECT} to maintenance: the cluster does not move or start groups",
         cause="OBJECT is the group, the node that owns it, or the cluster. Requests of administrators are still "
-        "carried out.",
+        "executed.",
     ),
     "in_site": Message(
         "{node} is in the preferred site ({subject:SITE})",
@@ -261,7 +261,7 @@ REASONS: Final[Messages] = {
     ),
     "node_evicted_soon": Message(
         "{node} is being evicted",
-        cause="All groups leave the node. Then the cluster removes the node for good.",
+        cause="All groups leave the node. Then the cluster removes the node permanently.",
     ),
     "node_in_maintenance": Message(
         "{node} is in maintenance, set by {detail:USER}",
@@ -269,7 +269,7 @@ REASONS: Final[Messages] = {
     ),
     "node_paused": Message(
         "{node} is paused",
-        cause="The node takes no groups until it is resumed. Its present groups continue to run.",
+        cause="The node takes no groups until it is resumed. Its current groups continue to run.",
     ),
     "node_quarantined": Message(
         "{node} is in quarantine (failures within an hour: {detail:NUMBER})",
@@ -298,8 +298,8 @@ REASONS: Final[Messages] = {
     ),
     "has_every_change": Message(
         "the replica of resource {subject:RESOURCE} on {node} has every acknowledged change",
-        cause="The former owner was lost, or the group has moved. Of all replicas that have everything, the one on the "
-        "best node becomes primary.",
+        cause="The previous owner was lost, or the group has moved. Of all replicas that have everything, the one on "
+        "the best node becomes primary.",
     ),
     "primary_missing": Message(
         "only the replica of resource {subject:RESOURCE} on {node} has every acknowledged change",
@@ -307,8 +307,8 @@ REASONS: Final[Messages] = {
     ),
     "replicas_missing": Message(
         "acknowledged changes of resource {subject:RESOURCE} may be only on {node}, or on {detail:NODES}",
-        cause="The replicas that have answered may lack changes. The group waits until the former primary answers, or "
-        "the replicas on these nodes.",
+        cause="The replicas that have answered may lack changes. The group waits until the previous primary answers, "
+        "or the replicas on these nodes.",
     ),
     "replica_data_lost": Message(
         "the data of resource {subject:RESOURCE} on {node} are missing, or older than they were",
@@ -348,7 +348,7 @@ REASONS: Final[Messages] = {
     ),
     "commits_wait_afterwards": Message(
         "commits then wait, because resource {subject:RESOURCE} has too few replicas for its required_standbys",
-        cause="Clients can read. Their commits go on as soon as enough replicas follow the new primary.",
+        cause="Clients can read. Their commits continue as soon as enough replicas follow the new primary.",
     ),
     "no_replica": Message(
         "{node} has no replica of resource {subject:RESOURCE}",
@@ -383,7 +383,7 @@ REASONS: Final[Messages] = {
     ),
     "loss_accepted": Message(
         "{subject:USER} accepted the loss of changes that only missing replicas have{because:[: REASON]}",
-        cause="A person let the group go on without the missing replicas. The decision holds only this time.",
+        cause="A person let the group continue without the missing replicas. The decision holds only this time.",
     ),
     "loss_acceptable": Message(
         "the settings of resource {subject:RESOURCE} allow the loss of changes that only missing replicas have",
@@ -428,7 +428,7 @@ REASONS: Final[Messages] = {
     "preferred_owner": Message(
         "{node} is preferred owner number {detail:NUMBER}",
         cause="The first preferred owner that can take the group gets it. After a failure, the search in "
-        "`preferred_owners` begins after the former owner.",
+        "`preferred_owners` begins after the previous owner.",
     ),
     "preferred_owner_back": Message(
         "{node}, preferred owner number {detail:NUMBER}, can take the group again",
@@ -437,7 +437,7 @@ REASONS: Final[Messages] = {
     ),
     "priority_zero": Message(
         "the priority is 0: the group starts only on request",
-        cause="The former owner failed or was stopped. The group is on hold until somebody brings it online.",
+        cause="The previous owner failed or was stopped. The group is on hold until somebody brings it online.",
     ),
     "resource_failed_for_good": Message(
         "resource {subject:RESOURCE} failed, and has no restarts left{because:[: DETAIL]}",
@@ -457,7 +457,7 @@ REASONS: Final[Messages] = {
     ),
     "software_incompatible": Message(
         "the software of {node} is not compatible: {detail}",
-        cause="The node asks to be admitted, but its release cannot work with the present version of the cluster.",
+        cause="The node asks to be admitted, but its release cannot work with the current version of the cluster.",
     ),
     "spread": Message(
         "{where:[the PLACE of ]}{node} has {others:NUMBER other groups} of the same spread class",
@@ -599,7 +599,8 @@ CAUSES: Final[Messages] = {
     ),
     "returned": Message(
         "the group did not come online after its move",
-        cause="The request for the move was to return the group to its former owner if the group does not come online.",
+        cause="The request for the move was to return the group to its previous owner if the group does not come "
+        "online.",
     ),
 }
 """The messages that say why the cluster wrote an assignment (`Assignment.cause`)."""
@@ -614,7 +615,7 @@ PROOFS: Final[Messages] = {
         "its sentinel confirmed that all its resources stopped",
         cause="The daemon failed or had to leave the cluster, and the sentinel of the node was still running.",
     ),
-    "evicted": Message("it was evicted", cause="The cluster has removed the node for good."),
+    "evicted": Message("it was evicted", cause="The cluster has removed the node permanently."),
     "fenced": Message("it was fenced", cause="A fence device reported that the node is off."),
     "lease_over": Message(
         "it was unreachable until its lease expired",

@@ -12,7 +12,7 @@ PROBLEMS: Final[Messages] = {
     "answer_lost": Message(
         "{receiver} received the request, but its answer was lost: {problem}",
         cause="The connection closed before the answer arrived, so it is not known if the change was made.",
-        remedy="look if the change was made; if not, send the request again",
+        remedy="check whether the change was made; if not, send the request again",
     ),
     "body_not_json": Message(
         "the body of the request is not JSON: {problem}",
@@ -66,7 +66,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "cannot_listen": Message(
         "the API cannot listen on {address}: {problem}",
-        cause="The node runs on, but commands and other nodes cannot reach it at this address. If another "
+        cause="The node keeps running, but commands and other nodes cannot reach it at this address. If another "
         "program uses the port, the node tries again.",
         remedy="find the program that uses this address, or change it in node.toml",
     ),
@@ -88,7 +88,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_not_finished": Message(
         "{name}: the change has not taken effect within {timeout_s} s",
-        cause="The change was made, and the cluster goes on with it.",
+        cause="The change was made, and the cluster continues with it.",
         remedy="wait again, or ask for the reason: quorate explain group NAME (or node, or resource)",
     ),
     "deleted_meanwhile": Message(
@@ -143,7 +143,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "group_not_ready": Message(
         "group {group} is not ready yet: {reason}",
-        cause="The change was made, but the command timed out before it took effect. The cluster goes on.",
+        cause="The change was made, but the command timed out before it took effect. The cluster continues.",
         remedy="{steps:see what helps: quorate explain group GROUP}",
     ),
     "group_does_not_run": Message(
@@ -406,7 +406,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "view_without_text": Message(
         "the API cannot send this answer as text",
-        cause="The API makes text only of some answers. For the others, the quorate command itself makes the text.",
+        cause="The API formats only some responses as text. The quorate command formats the others itself.",
         remedy="ask for JSON (Accept: application/json), or use the quorate command",
         status=406,
     ),

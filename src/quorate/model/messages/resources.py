@@ -165,7 +165,7 @@ PROBLEMS: Final[Messages] = {
     "node_check_failed": Message(
         "the resource may fail to start: {finding}",
         cause="Before a resource is created or changed, its type checks on each possible owner if everything is there "
-        "that it needs. The command is carried out anyway, because something can be missing on purpose: for example, "
+        "that it needs. The command runs anyway, because something can be missing on purpose: for example, "
         "a program on a disk that moves with the group. If the resource is one of several alternatives, such as one "
         "address for each subnet, keep it, and give --possible-owner only to the resource that depends on them.",
         remedy="correct the property, install what is missing, or choose the other nodes with --possible-owner",
@@ -197,7 +197,7 @@ PROBLEMS: Final[Messages] = {
     "path_unsafe_on_nodes": Message(
         "{finding:RESULT}",
         cause="An ordinary user can change a file or directory that root uses for the resource, and could become root. "
-        "The command is carried out anyway, because you can correct the directories before the resource starts.",
+        "The command runs anyway, because you can correct the directories before the resource starts.",
         remedy="to see who can change each directory, run on such a node: namei -l PATH (docs/reference/paths.md)",
     ),
     "path_use_missing": Message(
@@ -314,7 +314,7 @@ PROBLEMS: Final[Messages] = {
         remedy="choose a free number: minor={free}",
     ),
     "pair_has_no_choice": Message(
-        "a {type} always has one standby, and goes on without it if it is lost, so it cannot keep `{property}`",
+        "a {type} always has one standby, and continues without it if it is lost, so it cannot keep `{property}`",
         cause="This property chooses among several replicas, or lets writes wait. This type has exactly two replicas.",
         remedy="leave the property out",
     ),
@@ -345,7 +345,7 @@ PROBLEMS: Final[Messages] = {
         remedy="set standbys={needed} or more, or lower synchronous_standbys and required_standbys",
     ),
     "commits_would_always_wait": Message(
-        "commits would wait for ever: required_standbys is {required}, but only {can} can be synchronous",
+        "commits would wait forever: required_standbys is {required}, but only {can} can be synchronous",
         cause="The primary and the nodes in `asynchronous_nodes` and `never_primary_nodes` do not count.",
         remedy="lower required_standbys, add possible owners, or name fewer nodes in asynchronous_nodes and "
         "never_primary_nodes",
@@ -417,8 +417,8 @@ PROBLEMS: Final[Messages] = {
         remedy="see which forms of units can be resources: docs/howto/services.md",
     ),
     "unit_stays_blocked": Message(
-        "this machine does not start {unit:UNIT}, because it was a resource of its former cluster",
-        cause="The service may still run in the cluster, or on another of its former nodes. If this machine started "
+        "this machine does not start {unit:UNIT}, because it was a resource of its previous cluster",
+        cause="The service may still run in the cluster, or on another of its previous nodes. If this machine started "
         "the unit at boot, the service would run twice.",
         remedy="if the unit should run here: sudo rm {file:FILE}; sudo systemctl daemon-reload",
     ),

@@ -50,7 +50,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "fabric_contradiction": Message(
         "--no-fabric and --fabric-prefix exclude each other",
-        cause="The fabric prefix is for the fabric addresses of the nodes, and --no-fabric makes a cluster without "
+        cause="The fabric prefix is for the fabric addresses of the nodes, and --no-fabric creates a cluster without "
         "such addresses.",
         remedy="give only one of these two options",
     ),
@@ -215,7 +215,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "state_folder_in_use": Message(
         "directory {folder} is not empty: {names}",
-        cause="The files in the directory may belong to a former node, so a new node does not overwrite them.",
+        cause="The files in the directory may belong to a previous node, so a new node does not overwrite them.",
         remedy="if you do not need the files, move them to another directory; Quorate never deletes anything from "
         "this directory",
     ),

@@ -18,7 +18,7 @@ PROBLEMS: Final[Messages] = {
     "database_silent": Message(
         "the cluster database has not answered this node for {age} s, so everything that the node shows is outdated",
         cause="The cluster database has no majority, or this node does not reach it. The groups of the node "
-        "run on, because the node still has its lease.",
+        "keep running, because the node still has its lease.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_silent_and_lease_over": Message(
@@ -90,7 +90,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "group_suspended": Message(
         "group {group} is suspended, because {node!n} has no lease",
-        cause="The programs of the group are frozen, and its addresses are removed. The group goes on as soon as its "
+        cause="The programs of the group are frozen, and its addresses are removed. The group resumes as soon as its "
         "node has a lease again. It is killed if another node has taken it over, or after its `suspend_limit_s`.",
         remedy="repair the networks, or start the other nodes",
     ),
@@ -107,7 +107,7 @@ PROBLEMS: Final[Messages] = {
         remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
     ),
     "member_timings_wait": Message(
-        "the etcd member of {node!n} still runs with the timings of the former profile",
+        "the etcd member of {node!n} still runs with the timings of the previous profile",
         cause="A member takes new timings when it starts. The cluster restarts a member only if the others have a "
         "majority without it. Until then, the lease does not become shorter.",
         remedy="start the voters that are down; if all are up, run when it suits you: quorate node restart {node!q}",
@@ -135,7 +135,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "resource_restarts": Message(
         "resource {resource} was restarted {times} on {node!n}. It last failed{at: at TIME}: {detail}",
-        cause="The resource works at present, but has failed repeatedly within `restart_period_ms`.",
+        cause="The resource currently works, but has failed repeatedly within `restart_period_ms`.",
         remedy="see what happens if it fails again: quorate explain resource {resource!q}",
     ),
     "change_not_in_effect": Message(
@@ -163,8 +163,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "adoption_pending": Message(
         "the data in {folder} on {node!n} will replace all other data of group {group}",
-        cause="A restore or an adoption was confirmed, but the node has not carried it out yet. It keeps trying.",
-        remedy="wait; to keep the present data, name their node: quorate replica adopt {group!q} --node NODE",
+        cause="A restore or an adoption was confirmed, but the node has not executed it yet. It keeps trying.",
+        remedy="wait; to keep the current data, name their node: quorate replica adopt {group!q} --node NODE",
     ),
     "replica_stalled": Message(
         "the replica of resource {resource} on {node!n} makes no progress: {why}",
@@ -184,7 +184,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "restart_pending": Message(
         "resource {resource} needs a restart on {nodes}, to use {changes}",
-        cause="A running database can load most settings, but not these. It goes on as before, also in a failover.",
+        cause="A running database can load most settings, but not these. It continues as before, also in a failover.",
         remedy="restart the replicas, and then move the primary: quorate replica restart {group!q}",
     ),
     "group_waits_for_restart": Message(
@@ -304,21 +304,21 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_runs_former_version": Message(
         "{node!n} runs version {running}, but version {installed} is installed on its machine",
-        cause="An upgrade of the package does not restart a node, so that its groups run on.",
-        remedy="use {installed}, while all groups run on: quorate node upgrade {node!q} --wait",
+        cause="An upgrade of the package does not restart a node, so that its groups keep running.",
+        remedy="use {installed}, while all groups keep running: quorate node upgrade {node!q} --wait",
     ),
     "member_runs_former_etcd": Message(
         "the etcd member of {node!n} runs etcd {running}, but etcd {installed} is installed on its machine",
         cause="An upgrade of etcd does not restart the member. `node upgrade` restarts only the member, and all groups "
-        "run on. If the other members have no majority without it, the node must restart.",
+        "keep running. If the other members have no majority without it, the node must restart.",
         remedy="use etcd {installed}: quorate node {verb:upgrade} {node!q} --wait",
     ),
     "node_not_upgraded": Message(
         "{node!n} keeps its version: {why}",
         cause="The node first tries if the installed version can take over. If it cannot, the node changes nothing.",
         remedy="do not restart the node now, because the installed version may not start. Repair the cause, or install "
-        "the former version again: apt install --allow-downgrades ./quorate_VERSION_amd64.deb. Then try again: quorate "
-        "node upgrade {node!q} --wait",
+        "the previous version again: apt install --allow-downgrades ./quorate_VERSION_amd64.deb. Then try again: "
+        "quorate node upgrade {node!q} --wait",
     ),
     "node_quarantined": Message(
         "{node!n} failed {times} within an hour and is in quarantine until {until}",
@@ -379,7 +379,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "resource_on_probation": Message(
         "resource {resource} is on probation: it has never worked with its settings, so they may be wrong ({detail})",
-        cause="The resource has never been online with its present configuration. So the configuration is probably "
+        cause="The resource has never been online with its current configuration. So the configuration is probably "
         "wrong. Its group tries other nodes only after a late retry, and never for a new resource in a working group.",
         remedy="check its settings: quorate resource show {resource!q}. Then start "
         "it again: quorate resource start {resource!q}. Or move the group to another node",

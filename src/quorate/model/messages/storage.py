@@ -120,7 +120,7 @@ PROBLEMS: Final[Messages] = {
     "quorum_disk_not_mounted": Message(
         "{problem}",
         cause="The node has reserved the quorum disk, but the kernel does not mount its file system.",
-        remedy="see the cause with dmesg. If the file system is damaged, make it again (docs/howto/quorum-disk.md)",
+        remedy="see the cause with dmesg. If the file system is damaged, create it again (docs/howto/quorum-disk.md)",
     ),
     "quorum_disk_not_whole": Message(
         "{problem}",
@@ -129,7 +129,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "quorum_disk_reserved": Message(
         "another system has reserved the quorum disk, with the key {key}",
-        cause="The disk belongs to another cluster or to a resource, or a former cluster has left its reservation.",
+        cause="The disk belongs to another cluster or to a resource, or a previous cluster has left its reservation.",
         remedy="use another disk. If nothing uses this one, remove the reservation with sg_persist "
         "(docs/howto/quorum-disk.md)",
     ),
@@ -142,8 +142,8 @@ PROBLEMS: Final[Messages] = {
         "the data of the quorum resource are missing on {path}, or incomplete, so it cannot vote",
         cause="The node controls the quorum storage, but the directory of the etcd member is not there, or "
         "it was copied while the member ran. A member that has voted never starts again without all its data.",
-        remedy="start all nodes. If they have a majority, the cluster creates the data again. If a node is lost for "
-        "good: quorate cluster start --force-quorum",
+        remedy="start all nodes. If they have a majority, the cluster creates the data again. If a node is lost "
+        "permanently: quorate cluster start --force-quorum",
     ),
     "quorum_storage_blocks": Message(
         "this node cannot use the quorum storage: {why}",
@@ -212,7 +212,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "witness_share_unfit": Message(
         "{share} lets two writers create the same version of the record",
-        cause="If the nodes lose contact, both could replace the record of the witness and go on alone.",
+        cause="If the nodes lose contact, both could replace the record of the witness and continue alone.",
         remedy="use another share for the light witness",
     ),
     "witness_share_unusable": Message(
@@ -234,7 +234,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "witness_store_unfit": Message(
         "the object store does not reliably refuse a second writer. The store failed this test: {test}",
-        cause="If the nodes lose contact, both could replace the record of the witness and go on alone.",
+        cause="If the nodes lose contact, both could replace the record of the witness and continue alone.",
         remedy="use an object store that supports conditional writes",
     ),
     "witness_store_unusable": Message(

@@ -121,12 +121,12 @@ PROBLEMS: Final[Messages] = {
         "this machine has no heartbeat key of a cluster: {problem}",
         cause="The nodes answer test packets of new machines only if a node has signed them with this key, which only "
         "root can read.",
-        remedy="give the command on a node of the cluster, as root: sudo quorate validate --join HOST",
+        remedy="run the command on a node of the cluster, as root: sudo quorate validate --join HOST",
     ),
     "validation_node_silent": Message(
         "{node!n} has not answered, so its machine is not checked",
         cause="The node is down, is busy, or has a release without this question.",
-        remedy="`quorate node show {node!q}` shows the state and the release of the node. When it is up, give the "
+        remedy="`quorate node show {node!q}` shows the state and the release of the node. When it is up, run the "
         "same command again",
     ),
     "validation_one_network": Message(
@@ -159,7 +159,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "validation_report_not_written": Message(
         "report {file} cannot be written: {problem}",
-        cause="The checks have run, but the HTML file cannot be made.",
+        cause="The checks have run, but the HTML file cannot be written.",
         remedy="choose another file with --html",
     ),
     "validation_reservation_not_tried": Message(

@@ -57,7 +57,7 @@ PROBLEMS: Final[Messages] = {
         remedy="check that the light witness exists, and that every node can reach it",
     ),
     "light_witness_waits": Message(
-        "this node does not go on alone: {reason}",
+        "this node does not continue alone: {reason}",
         cause="The other node does not answer. Only one of the two nodes may continue, and it is not certain that "
         "this node may.",
         remedy="start the other node, or check that this node can reach the light witness",
@@ -95,7 +95,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "voter_not_named": Message(
         "every other voter must be named as lost; not named: {voters}",
-        cause="The named voters lose their votes for good. So the command never assumes that a voter is lost.",
+        cause="The named voters lose their votes permanently. So the command never assumes that a voter is lost.",
         remedy="if these voters can be started, start them instead: with a majority, you do not have to force quorum",
     ),
     "voters_not_removed": Message(

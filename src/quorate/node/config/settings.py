@@ -70,7 +70,8 @@ DESCRIPTIONS: Final = {
     "log_level": "Lowest level in the log: debug, info, warning or error. Empty: as log_level of the cluster.",
     "shutdown_limit_s": "Longest wait, in seconds, until groups have left this node when it is stopped.",
     "upgrade_automatically": (
-        "After a new version was installed, continue with it by itself, while all groups run on. One node at a time."
+        "After a new version was installed, continue with it by itself, while all groups keep running. One node at a "
+        "time."
     ),
     "proxy": "HTTP proxy for webhooks, object stores, clouds and image pulls, such as http://proxy:3128. Empty: none.",
     "no_proxy": "Hosts, domains and subnets that this node reaches without the proxy, separated by commas.",

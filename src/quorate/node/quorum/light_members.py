@@ -113,7 +113,7 @@ class LightMembers:
             await context.store.commit([Unchanged(key, known.revision)], [Put(key, encode(changed))])
             return
         await context.etcd_client.remove_member(other.id)
-        log.info("light witness", detail=f"{with_kind(spec.name)} has no vote for now: this node goes on alone")
+        log.info("light witness", detail=f"{with_kind(spec.name)} has no vote for now: this node continues alone")
 
     async def write_with_both(self, pair: MemberPair, fact: QuorumFact | None, *, needed: bool) -> None:
         """Write `fact` into the database, as a change that needs the votes of both members.

@@ -246,7 +246,7 @@ class Freezer:
             control_groups.freeze(self._group, frozen=False)
             for unit in self._frozen_units:
                 control_groups.freeze(_folder_of(unit), frozen=False)
-        log(f"the lease is back after {frozen_s:.1f} s; groups that go on: {len(self._kept)}")
+        log(f"the lease is back after {frozen_s:.1f} s; groups that resume: {len(self._kept)}")
         self._forget()
 
     def kill_all(self) -> None:

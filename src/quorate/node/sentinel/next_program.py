@@ -67,7 +67,7 @@ class NextProgram:
         """Write the present state to the file that the next program reads, so that it can be tried."""
         state = self._state()
         if state is None:
-            self._answer(channel.StateCopied("the sentinel is killing processes or removing addresses at present"))
+            self._answer(channel.StateCopied("the sentinel is killing processes or removing addresses right now"))
             return
         try:
             self._write(state)
@@ -166,7 +166,7 @@ def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
         stand_in.sendall(READY)
         answer, sockets, _, _ = socket.recv_fds(stand_in, len(DONE), hand_over.SOCKETS_LIMIT)
     if answer != DONE:
-        raise BadHandOver("the former program has exited")
+        raise BadHandOver("the previous program has exited")
     for one in sockets:
         os.set_inheritable(one, False)
     state = read_state(file_paths)

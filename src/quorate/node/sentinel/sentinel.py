@@ -562,7 +562,7 @@ def main() -> int:
             "'quorate node join'"
         )
         for folder in archived_states(file_paths):
-            log(f"this machine was a node before; its former files are in {folder}")
+            log(f"this machine was a node before; its previous files are in {folder}")
         return 4
     former = None
     try:

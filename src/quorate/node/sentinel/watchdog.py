@@ -57,9 +57,9 @@ class WatchdogFeeder:
         else:
             try:
                 open_watchdog(Path(str(left.get("path", ""))), self._now).disarm()
-                log("a former sentinel had left the watchdog armed; it is disarmed now")
+                log("a previous sentinel had left the watchdog armed; it is disarmed now")
             except (OSError, WatchdogRefused) as problem:
-                log(f"a former sentinel had left the watchdog armed, and it cannot be disarmed: {problem}")
+                log(f"a previous sentinel had left the watchdog armed, and it cannot be disarmed: {problem}")
         self._note.unlink(missing_ok=True)
 
     def arm(self) -> None:

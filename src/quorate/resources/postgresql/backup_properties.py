@@ -36,7 +36,7 @@ BACKUP_PROPERTIES: Final = (
             name=name,
             kind=PropertyKind.STRING,
             default=default,
-            words=f"when the primary makes {kind} backup, as in a crontab; never if this is empty",
+            words=f"when the primary creates {kind} backup, as in a crontab; never if this is empty",
             takes_effect=TakesEffect.AT_ONCE,
         )
         for name, kind, default in (

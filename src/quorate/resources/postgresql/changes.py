@@ -101,7 +101,7 @@ class Changes:
             self._working, self._due_s = replace(self._working, settings=self._started[0], preload=self._started[1]), 0
             reason = await self._server.why_not_started()
             self.start_fault = (
-                f"it runs with its former settings, because it does not start with the new ones: {reason}"
+                f"it runs with its previous settings, because it does not start with the new ones: {reason}"
             )
         self._starting, self._server.start_result = _for_start(self._working), ""
         await self.look_at_programs(self._working)
@@ -157,7 +157,7 @@ class Changes:
         tried = replace(wanted, data_folder=self._server.settings.data_folder)
         words, environment = trial_program(tried, Path(self._server.program))
         fault = known_fault(tried) or fault_in((await self._server.run(*words, environment=environment)).output)
-        self.problem = fault and f"it keeps its former settings, because PostgreSQL refuses the new ones: {fault}"
+        self.problem = fault and f"it keeps its previous settings, because PostgreSQL refuses the new ones: {fault}"
         if not fault:
             self._server.settings, _ = while_running(self._server.settings, wanted)
             await self._setting.load_properties()

@@ -209,7 +209,7 @@ class Copies:
         end = await self._recover()
         self.progress = ""
         if end.exit_code != 0:
-            raise ResourceFailed(f"the database of a former replica cannot be used: {end.text}")
+            raise ResourceFailed(f"the database of a previous replica cannot be used: {end.text}")
 
     async def _unlock(self, *files: str) -> None:
         """Remove an old lock and these files from the data folder. Raise ResourceProblem if a server runs there."""

@@ -166,7 +166,7 @@ class Folders:
                     )
                 if _note(settings).exists():
                     raise CannotComeOnlineHere(
-                        f"a former resource did not finish its base backup in {folder}; if you have put a whole "
+                        f"a previous resource did not finish its base backup in {folder}; if you have put a whole "
                         f"database there since, rename the file {_note(settings)}; otherwise rename the directory"
                     )
             own = {*(_read_note(settings)[1:] if has_note else ()), *_linked_folders(settings)}

@@ -158,7 +158,7 @@ class Server:
         if end.exit_code == FOREIGN_FILES:
             folder = self.settings.data_folder
             raise CannotComeOnlineHere(
-                f"{folder} has files, but no append-only file of Redis; to use a dump.rdb, start its former server, "
+                f"{folder} has files, but no append-only file of Redis; to use a dump.rdb, start its previous server, "
                 "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty directory"
             )
         if end.exit_code not in {0, NOT_SECURED}:

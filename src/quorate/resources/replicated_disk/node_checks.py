@@ -48,7 +48,7 @@ def content_checks(content: Content, settings: Settings, node: str) -> tuple[Nod
         property="device",
         words=f"the size of the disk is {size_text(content.size_bytes)} ({content.size_bytes:,} bytes)",
         passed=True,
-        if_different="both must have the same size; make a partition or a logical volume on the larger one",
+        if_different="both must have the same size; create a partition or a logical volume on the larger one",
     )
     return _check("disk_usable", "device", words, foreign_data(content)), size
 

@@ -293,7 +293,7 @@ class Backups:
 
     async def _take(self, request: DatabaseJobRequest) -> DatabaseJob:
         await self._primary().look(takes=True)
-        self._jobs.note(request.id, "making a backup")
+        self._jobs.note(request.id, "creating a backup")
         catalog, self._failure = await self._primary().work(), ""
         return DatabaseJob(backups=tuple(one.shown for one in catalog.backups))
 

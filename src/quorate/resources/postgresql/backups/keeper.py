@@ -278,7 +278,7 @@ class Keeper:
         if self.backups and self.backups[-1].has_damaged_pages and not self.problem:
             self.problem = (
                 f"backup {self.backups[-1].shown.name} has damaged pages, so no backup expires; move the group, "
-                "rebuild this replica, and make a full backup"
+                "rebuild this replica, and create a full backup"
             )
         if lacks_backup(record, catalog):
             await self._note_loss(f"backup {record.backup} has disappeared from the repository")

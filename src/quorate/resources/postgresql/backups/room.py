@@ -27,7 +27,7 @@ def require_room(folders: Iterable[str], size_bytes: int) -> None:
     if (free := max(0, sum(spare.values()))) < (needed := size_bytes * 11 // 10):
         raise ResourceFailed(
             f"a second copy of the database needs {size_text(needed)}, but only {size_text(free)} can be used in "
-            f"{', '.join(map(str, spare))}; make room there"
+            f"{', '.join(map(str, spare))}; free some space there"
         )
 
 
@@ -35,4 +35,4 @@ def require_reserve(folders: Iterable[str]) -> None:
     """Raise ResourceFailed if a disk is nearly full. Nobody knows beforehand how much room the WAL will take."""
     for place, spare in _spare_bytes(folders).items():
         if spare < 0:
-            raise ResourceFailed(f"the disk of {place} is nearly full, so the copy was given up; make room there")
+            raise ResourceFailed(f"the disk of {place} is nearly full, so the copy was given up; free some space there")
