@@ -94,7 +94,7 @@ def test_node_is_fenced_by_the_next_level_if_a_device_fails(line: CommandLine) -
     assert "fence_without_device" in line.run("node", "fence", "node2", "--yes", status=2)
     line.run("fence", "create", "broken", "--agent", "fence_twin", "--node", "node2=9", "--node", "node1=8")
     assert "fence_of_own_node" in line.run("node", "fence", "node1", "--yes", status=2)
-    assert "did not switch node2 off: no plug 9" in line.run("node", "fence", "node2", "--yes", status=1)
+    assert "did not power off node2: no plug 9" in line.run("node", "fence", "node2", "--yes", status=1)
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2", "--level", "2")
     line.run("node", "fence", "node2", "--preview")
     assert "question_not_answered" in line.run("node", "fence", "node2", status=2)

@@ -333,7 +333,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"the group will start on {N}": lambda t, n: t.are_best([n]),
     r"{N} does not reach the light witness": lambda t, n: t.times("misses the witness", n),
     r"{N} (?:has no lease|is suspended|knows)": lambda t, n: t.times("cut off", n),
-    r"no fence device can switch off {Ns}": lambda t, ns: set(each(ns)) == set(t.nodes()),
+    r"no fence device can power off {Ns}": lambda t, ns: set(each(ns)) == set(t.nodes()),
     r"(\d+) of (\d+) nodes? up": lambda t, up, of: (int(up), int(of)) == (sum(map(t.is_up, t.nodes())), len(t.nodes())),
     r"(\d+) of (\d+) groups? online": lambda t, online, of: (
         (int(online), int(of)) == (sum(map(t.is_served, t.view.groups)), len(t.view.groups))

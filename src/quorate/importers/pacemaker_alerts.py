@@ -25,7 +25,7 @@ def alert_receivers(report: ImportReport, section: Element) -> dict[str, AlertRe
     for alert in section.all("alert"):
         enabled = pairs(report, "meta_attributes", alert).get("enabled")
         if enabled is not None and enabled.truth is False:
-            report.unused(alert, "which is switched off")
+            report.unused(alert, "which is disabled")
             continue
         if enabled is not None and enabled.truth:
             report.unneeded(enabled.part)

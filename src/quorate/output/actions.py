@@ -207,7 +207,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
     ),
     ("nodes", "fence"): Action(
         "Fence {}",
-        "Its fence device switches the node off immediately, as in a power loss. For a planned stop, use Stop.",
+        "Its fence device powers off the node immediately, as in a power loss. For a planned stop, use Stop.",
         role="administrator",
         waits=False,
         is_final=True,

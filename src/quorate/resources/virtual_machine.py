@@ -84,7 +84,7 @@ MANIFEST: Final = Manifest(
         ),
         number_property(
             "stop_grace_s",
-            "longest time to shut down; after it, the virtual machine is switched off",
+            "longest time to shut down; after it, the virtual machine is powered off",
             unit="s",
             default=120,
             maximum=3600,
@@ -228,9 +228,9 @@ class VirtualMachine(ResourceType):
             end = within(settings.stop_grace_s, self._process.wait())
             await wait_with_progress(self.context, "waiting for the virtual machine to shut down", end)
         except ResourceFailed as problem:
-            self.context.log(f"the virtual machine is switched off without a shutdown: {problem}", level="warning")
+            self.context.log(f"the virtual machine is powered off without a shutdown: {problem}", level="warning")
         except TimeoutError:
-            self.context.log("the virtual machine did not shut down in time, and is switched off", level="warning")
+            self.context.log("the virtual machine did not shut down in time, and is powered off", level="warning")
         await self.terminate()
 
     @override

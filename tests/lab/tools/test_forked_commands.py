@@ -58,5 +58,5 @@ def test_command_that_exceeds_its_time_limit_is_killed(lab: Lab, tmp_path: Path)
 
 def test_command_on_a_machine_without_power_is_refused(lab: Lab) -> None:
     lab.power_off(1)
-    with pytest.raises(LabError, match="node1 is switched off"):
+    with pytest.raises(LabError, match="node1 is powered off"):
         backends.run(lab.backend, lab.machine(1), (*PROGRAM, "node", "state"), capture=True)

@@ -193,12 +193,12 @@ def test_power_off_kills_every_process_even_on_a_frozen_machine(lab: Lab) -> Non
     assert not any(process.alive for process in processes)
     assert lab.backend.processes(lab.machine(3)) == []
     assert hears(lab, 1, "10.77.1.3") in {"TimeoutError", "OSError"}
-    with pytest.raises(LabError, match="node3 is switched off"):
+    with pytest.raises(LabError, match="node3 is powered off"):
         inside(lab, 3, "true")
     power_on(lab, 3)
     assert hears_again(lab, 1, "10.77.1.3") == "node3"
     assert lab.status()[0][2].state == "on"
-    with pytest.raises(LabError, match="is already switched on"):
+    with pytest.raises(LabError, match="is already powered on"):
         lab.power_on(3)
 
 

@@ -57,7 +57,7 @@ def test_cut_delay_and_loss_concern_only_the_chosen_network(machines: Machines) 
 
 def test_paused_machine_does_not_answer_and_continues_later(machines: Machines) -> None:
     boot = machines.run(2, "cat /proc/sys/kernel/random/boot_id")
-    with pytest.raises(LabError, match="cannot be switched off or frozen"):
+    with pytest.raises(LabError, match="cannot be powered off or frozen"):
         machines.lab.freeze("client")
     machines.lab.freeze(2)
     assert [machine.state for machine in machines.lab.status()[0]] == ["on", "frozen"]

@@ -273,9 +273,7 @@ async def check_device(context: Context, name: str) -> FenceTest:
         # An agent for one machine, such as fence_ipmilan, ignores the plug. It would switch off the wrong node.
         inputs = agent_inputs(replace(device, plugs={"0": NO_PLUG}), secrets, 0, NO_PLUG, "status")
         if (await context.agents.call(device.agent, inputs, limit_s)).status == 0:
-            found = (
-                "the agent ignores the plug, and would switch off the wrong machine; create one device for each node"
-            )
+            found = "the agent ignores the plug, and would power off the wrong machine; create one device for each node"
             checks.append(FenceCheck(action="status", succeeded=False, found=found))
     # Some agents for a single plug answer "monitor" with 2 if the plug is off. So only the checks of the plugs count.
     plugs_good = all(check.succeeded for check in checks[1:])

@@ -436,7 +436,7 @@ def _explain_failed_stops(
             )
             own = shlex.quote(view.resource_name(resource))
             if state.flags.disk_hangs:
-                steps += (f"or switch {owner} off, and then run: quorate node confirm-off {owner}",)
+                steps += (f"or power off {owner}, and then run: quorate node confirm-off {owner}",)
             # The ordinary stop of a file system has already killed every process that it can find.
             elif resource.stop_failure_action == "hold" and resource.type != "file_system":
                 steps += (f"or kill its processes: quorate resource set {own} --stop-failure-action end",)

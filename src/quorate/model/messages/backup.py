@@ -136,9 +136,9 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "fence_left_out": Message(
-        "fence device {device} is not restored: it cannot switch off any node of this cluster",
-        cause="All nodes that the device can switch off in the backup are missing in this cluster.",
-        remedy="if the device can switch off a node of this cluster, name the nodes that replace those of the "
+        "fence device {device} is not restored: it cannot power off any node of this cluster",
+        cause="All nodes that the device can power off in the backup are missing in this cluster.",
+        remedy="if the device can power off a node of this cluster, name the nodes that replace those of the "
         "backup: --map-node OLD=NEW",
     ),
     "group_did_not_stop": Message(

@@ -140,12 +140,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "fence_plug_form": Message(
         "{plug} is not a valid plug",
-        cause="The plug tells the fence device which machine to switch off.",
+        cause="The plug tells the fence device which machine to power off.",
         remedy="give one line: the plug number or machine name on the device; if the device has neither, the "
         "name of the node",
     ),
     "fence_call_failed": Message(
-        "fence device {device} did not switch {node!n} off: {why}",
+        "fence device {device} did not power off {node!n}: {why}",
         cause="The fence agent has failed, or has not answered in time. The machine may still run.",
         remedy="test the device: quorate fence test {device!q}",
     ),
@@ -155,9 +155,9 @@ PROBLEMS: Final[Messages] = {
         remedy="run the command on another node",
     ),
     "fence_without_device": Message(
-        "no fence device can switch {node!n} off",
-        cause="A fence device names the nodes that it can switch off.",
-        remedy="create one with quorate fence create; or switch the machine off yourself. To test a failover, use: "
+        "no fence device can power off {node!n}",
+        cause="A fence device names the nodes that it can power off.",
+        remedy="create one with quorate fence create; or power off the machine yourself. To test a failover, use: "
         "quorate drill kill {node!q}",
     ),
     "fence_secret_unreadable": Message(

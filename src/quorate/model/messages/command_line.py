@@ -57,7 +57,7 @@ PROBLEMS: Final[Messages] = {
         cause="The history does not keep the values of a change that is too large, so differences can be missing.",
     ),
     "fence_not_confirmed": Message(
-        "{given} is not the name of the node, so nothing was switched off",
+        "{given} is not the name of the node, so nothing was powered off",
         cause="The name confirms that you mean this node.",
         remedy="run the command again, and type {node}",
     ),

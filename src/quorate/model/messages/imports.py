@@ -122,21 +122,21 @@ PROBLEMS: Final[Messages] = {
         remedy="use a device that switches the power, a watchdog, or the property reservation of file_system",
     ),
     "import_fence_no_power": Message(
-        "fence device {name} was not carried over, because {agent} does not switch a machine off",
+        "fence device {name} was not carried over, because {agent} does not power off a machine",
         cause="The agent only waits for a crash dump, tests something, or closes a port of a switch. Quorate takes the "
         "success of a device as proof that the node is off.",
         remedy="use a device that switches the power, or a watchdog. Such a device can interrupt a crash dump",
     ),
     "import_fence_off": Message(
         "fence device {name} was not carried over, because Pacemaker does not use it",
-        cause="The device is stopped, or the options of the cluster switch fencing off. Quorate would use every "
+        cause="The device is stopped, or the options of the cluster disable fencing. Quorate would use every "
         "device in the file.",
         remedy="if you want the device, create it and test it: quorate fence create NAME --agent AGENT ...",
     ),
     "import_fence_plugs": Message(
         "fence device {name} was not carried over, because the file does not say clearly which plug belongs to "
         "which node",
-        cause="Without pcmk_host_list or pcmk_host_map, Pacemaker asks the device. A guessed plug could switch off "
+        cause="Without pcmk_host_list or pcmk_host_map, Pacemaker asks the device. A guessed plug could power off "
         "the wrong machine.",
         remedy="add pcmk_host_map=NODE:PLUG to the device and import again, or create the device: quorate fence create "
         "{name!q} --agent {agent} --node NODE=PLUG",

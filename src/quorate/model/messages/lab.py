@@ -127,7 +127,7 @@ PROBLEMS: Final[Messages] = {
         remedy="create the lab as root, on a host or in a privileged container: quorate lab up",
     ),
     "lab_needs_client": Message(
-        "the client of a lab with virtual machines cannot be switched off or frozen",
+        "the client of a lab with virtual machines cannot be powered off or frozen",
         cause="All commands of the lab reach the virtual machines through the client.",
         remedy="disconnect the client instead: quorate lab cut client others",
     ),
@@ -147,9 +147,9 @@ PROBLEMS: Final[Messages] = {
         remedy="if the computer is busy, create the lab with a larger --slow. Its console has last shown: {console}",
     ),
     "machine_already_on": Message(
-        "{machine} is already switched on",
-        cause="Only a machine that is off can be switched on.",
-        remedy="to restart the machine, switch it off first: quorate lab power-off {machine}",
+        "{machine} is already powered on",
+        cause="Only a machine that is off can be powered on.",
+        remedy="to restart the machine, power it off first: quorate lab power-off {machine}",
     ),
     "machine_already_frozen": Message(
         "{machine} is already frozen",
@@ -172,9 +172,9 @@ PROBLEMS: Final[Messages] = {
         remedy="check that the kernel allows namespaces and loop devices, and that mkfs.ext4 is installed",
     ),
     "machine_off": Message(
-        "{machine} is switched off",
+        "{machine} is powered off",
         cause="A machine without power runs no commands.",
-        remedy="switch the machine on first: quorate lab power-on {machine}",
+        remedy="power on the machine first: quorate lab power-on {machine}",
     ),
     "machine_frozen": Message(
         "{machine} is frozen, so no command can run on it",

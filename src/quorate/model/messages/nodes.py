@@ -31,7 +31,7 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "drill_fences_node": Message(
-        "a fence device would switch {node!n} off during the drill",
+        "a fence device would power off {node!n} during the drill",
         cause="The other nodes fence a node that is unreachable, and the machine could stay off.",
         remedy="use quorate drill drain {node!q} instead; test the device with quorate fence test",
     ),
@@ -212,7 +212,7 @@ PROBLEMS: Final[Messages] = {
     "node_claimed_twice": Message(
         "two machines use the identity of {node!n}: one is a clone or an old copy of the other",
         cause="A virtual machine was cloned, or restored from a snapshot, while the original still runs.",
-        remedy="switch the copy off; to use the copy as a new node, run `quorate node cleanup --yes` on it, "
+        remedy="power off the copy; to use the copy as a new node, run `quorate node cleanup --yes` on it, "
         "then join the cluster",
     ),
     "node_down": Message(
@@ -229,13 +229,13 @@ PROBLEMS: Final[Messages] = {
     "node_is_alive": Message(
         "{node!n} is not off: it reaches the cluster database, but its heartbeats do not arrive",
         cause="A firewall or a fault of the network blocks the heartbeats. The groups of the node still run.",
-        remedy="open UDP port {port}; if you have just switched the node off, try again in a few seconds",
+        remedy="open UDP port {port}; if you have just powered off the node, try again in a few seconds",
         status=409,
     ),
     "node_is_heard": Message(
         "{node!n} is not off: its heartbeats arrive at other nodes",
         cause="If a node that still runs were confirmed to be off, its groups could run twice.",
-        remedy="check which machine you mean, and switch its power off first; if you have just switched it off, "
+        remedy="check which machine you mean, and power it off first; if you have just done so, "
         "try again in some seconds",
         status=409,
     ),

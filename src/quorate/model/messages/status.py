@@ -66,14 +66,14 @@ PROBLEMS: Final[Messages] = {
         remedy="find out why so many nodes fail. Then resume failover: quorate cluster resume-failover",
     ),
     "fence_device_missing": Message(
-        "group {group} requires the proof 'fenced', but no fence device can switch off {nodes}. If a node "
+        "group {group} requires the proof 'fenced', but no fence device can power off {nodes}. If a node "
         "without a fence device fails, an operator must confirm that the node is off",
         cause="The property required_proof of the group demands that a lost node is fenced before the group starts "
         "elsewhere.",
         remedy=_FENCE_DEVICE,
     ),
     "fence_secret_missing": Message(
-        "fence device {device} cannot switch off any node: it has no value for {parameters}",
+        "fence device {device} cannot power off any node: it has no value for {parameters}",
         cause="Secret values are missing after a restore from a backup without a pass phrase.",
         remedy="set the missing values again: quorate fence set {device!q} {options}",
     ),
@@ -361,7 +361,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} was confirmed as off for a forced quorum, but may still run groups",
         cause="It uses the cluster database from before. A node gives that up within seconds, unless it has version "
         "1.0 or a resource does not stop. No new cluster forms meanwhile, because groups would run twice.",
-        remedy="switch {node!n} off. If it has version 1.0, upgrade it before Quorate starts there again",
+        remedy="power off {node!n}. If it has version 1.0, upgrade it before Quorate starts there again",
     ),
     "node_cannot_stop_resources": Message(
         "{node!n} has lost its lease, and one of its resources does not stop, so it cannot join again",

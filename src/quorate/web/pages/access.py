@@ -23,7 +23,7 @@ _ROLES: Final = (
     ("administrator", "administrator: may do everything"),
 )
 _AGENTS: Final = ("fence_ipmilan", "fence_redfish", "fence_idrac", "fence_ilo5", "fence_pve", "fence_virsh")
-_ACTIONS: Final = (("off", "switch it off"), ("reboot", "restart it"))
+_ACTIONS: Final = (("off", "power it off"), ("reboot", "restart it"))
 PLUG: Final = "plug:"
 """The beginning of the name of the field that says what a device calls a node."""
 
@@ -44,7 +44,7 @@ class _Number(LocalValue):
 
 _NUMBERS: Final = (
     _Number("level", "--level", "", "Level", "1 to 9; a higher level is used only if the level before it fails"),
-    _Number("delay_ms", "--delay", "ms", "Delay", "a node that returns in this time is not switched off"),
+    _Number("delay_ms", "--delay", "ms", "Delay", "a node that returns in this time is not powered off"),
     _Number("retries", "--retries", "", "Retries", "how often a failed call of the agent is repeated"),
     _Number("timeout_s", "--call-timeout", "s", "Call timeout", "after this time, a call of the agent has failed"),
 )
