@@ -180,8 +180,8 @@ async def test_huge_output_of_a_command_is_not_kept(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("greeting", "limit_s", "words"),
     [
-        (dripping(b"220 "), 0.3, "no complete answer within 0.3 s"),
-        (flooding(b"", b"220-hello\r\n" * 1000), 25.0, "the answer is larger than 65536 bytes"),
+        (dripping(b"220 "), 0.3, "no complete response within 0.3 s"),
+        (flooding(b"", b"220-hello\r\n" * 1000), 25.0, "the response is larger than 65536 bytes"),
     ],
     ids=["drips", "floods"],
 )

@@ -46,7 +46,7 @@ def test_command_says_once_that_its_states_are_outdated(line: CommandLine, words
 
 def test_warning_has_a_remedy_and_does_not_disturb_json(line: CommandLine) -> None:
     assert json.loads(line.run("group", "show", "web", "--json"))["name"] == "web"
-    assert "warning: the cluster database has not answered this node for 60 s" in line.printed[-1]
+    assert "warning: the cluster database has not responded to this node for 60 s" in line.printed[-1]
     assert "start node2" in line.printed[-1]
 
 

@@ -228,7 +228,7 @@ async def test_lost_connection_is_reported_with_the_age_of_the_screen_and_comes_
         await ann.sees("Live from node1", "● online")
         line.do(first.stop())
         # Once, the title went on to say that node1 has no majority, and that the screen is 0 s old.
-        await ann.sees("node1 does not answer. As of ", " s ago.", "◌ was online")
+        await ann.sees("node1 does not respond. As of ", " s ago.", "◌ was online")
         assert "As of 0 s" not in ann.lines[0]
         line.world.events.closed = False
         line.run("group", "create", "archive")

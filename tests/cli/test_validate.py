@@ -57,8 +57,8 @@ def test_running_cluster_is_checked_without_names(tmp_path: Path) -> None:
         "node2": False,
         "node3": False,
     }
-    assert "node2 has not answered" in text
-    assert "1 of 3 machines answered" in text, "one node is up without an answer, and one is down"
+    assert "node2 has not responded" in text
+    assert "1 of 3 machines responded" in text, "one node is up without an answer, and one is down"
 
 
 def test_machine_that_wants_to_join_must_see_the_same_shared_folder_as_the_node(

@@ -154,7 +154,7 @@ def test_lost_cluster_is_reported_when_the_patience_is_over(nodes: TwoNodes) -> 
     with open_cluster("alpha", patience_s=0.1) as cluster:
         for proxy in nodes.proxies:
             nodes.call(proxy.cut)
-        with pytest.raises(NoConnection, match="no answer from"):
+        with pytest.raises(NoConnection, match="no response from"):
             cluster.groups()
         nodes.do(nodes.first.restore())
         assert owner(cluster) == "node1", "the cluster is there again, and the program goes on"

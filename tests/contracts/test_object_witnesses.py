@@ -56,7 +56,7 @@ async def runs_out_of_time(request: Awaitable[object], proxy: TcpProxy) -> None:
     asking = asyncio.ensure_future(request)
     await proxy.request_held.wait()  # the event loop continues meanwhile
     leap(LIMIT_S)
-    with pytest.raises(WitnessLost, match=f"not answered for {LIMIT_S:g} s"):
+    with pytest.raises(WitnessLost, match=f"not responded for {LIMIT_S:g} s"):
         await asking
 
 

@@ -446,9 +446,9 @@ async def test_storage_that_hangs_does_not_block_callers_and_keeps_no_lock(tmp_p
     way, answers = Directory(tmp_path, limit_s=0.05), threading.Event()
     hanging = asyncio.create_task(way.worker.run(answers.wait))
     await asyncio.sleep(0)  # this request is the first in the queue, like an earlier one to a dead server
-    with pytest.raises(StorageLost, match="not answered"):
+    with pytest.raises(StorageLost, match="not responded"):
         await way.claim(CLUSTER, 1, unchanged_claim=None, newest=NOTHING)
-    with pytest.raises(StorageLost, match="does not answer"):
+    with pytest.raises(StorageLost, match="does not respond"):
         await way.evidence()
     answers.set()
     with pytest.raises(StorageLost):

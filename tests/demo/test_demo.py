@@ -73,7 +73,7 @@ def test_demo_shows_a_failover_with_the_fewest_privileges() -> None:
     assert (WEAK_ISOLATION in screen) == (can_use_namespaces() or not can_isolate_programs())
     assert re.search(r"web runs on node[13], because node2 failed", screen)
     assert re.search(r"service interrupted for \d+ ms \(node2 → node[13]\)", screen)
-    assert "PASS  two nodes never answered at the same time" in screen
+    assert "PASS  two nodes never responded at the same time" in screen
     assert not re.findall(r"FAIL  (?!interruption of).*", screen)
 
 

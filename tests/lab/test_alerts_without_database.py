@@ -116,7 +116,7 @@ def test_lost_majority_and_stopped_etcd_are_reported_but_a_short_outage_is_not(
         lab = site.lab
         for node in NODES[1:]:
             lab.power_off(node)
-        with site.reported("node1 has had no answer", "hears no other node", "node2, node3"):
+        with site.reported("node1 has had no response", "hears no other node", "node2, node3"):
             for node in NODES[1:]:
                 lab.power_on(node, PROGRAM)
         site.until_complete()
@@ -130,7 +130,7 @@ def test_lost_majority_and_stopped_etcd_are_reported_but_a_short_outage_is_not(
         stopped.touch()
         for node in NODES:
             lab.kill(node, ["etcd"])
-        with site.reported("has had no answer", "hears all other nodes", "its groups keep running"):
+        with site.reported("has had no response", "hears all other nodes", "its groups keep running"):
             stopped.unlink()
 
 
@@ -145,7 +145,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         for node in NODES:
             lab.power_off(node)
         lab.power_on(3, PROGRAM)
-        with site.reported("node3 has had no answer", "runs no group"):
+        with site.reported("node3 has had no response", "runs no group"):
             for node in NODES[:2]:
                 lab.power_on(node, PROGRAM)
         site.until_complete()

@@ -59,7 +59,7 @@ def test_group_moves_once_if_its_node_loses_the_gateway(three_machines: Cluster)
     with needing(cluster, "", "--failures", "1") as began_s:
         lose_gateway(cluster, PREFERRED_NODE)
         other = cluster.until_answering(*cluster.others(PREFERRED_NODE))
-        assert "no answer within 1 s" in " ".join(cluster.scenario.cli(1, "explain", "group", GROUP).split())
+        assert "no response within 1 s" in " ".join(cluster.scenario.cli(1, "explain", "group", GROUP).split())
         assert cluster.owners_since(began_s) == [other]
 
 

@@ -65,7 +65,7 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
         fetched = f"curl --silent {files} https://{ADDRESS}:7400/v1/me"
         assert '"name":"ann"' in ask(fetched), "every program can check the certificate"
         cluster.lab.cut(owner, "others")
-        cluster.scenario.until("another node answers", lambda: answered_by() not in {owner, ""})
+        cluster.scenario.until("another node responds", lambda: answered_by() not in {owner, ""})
         assert '"name":"ann"' in ask(fetched)
         assert ADDRESS not in cluster.execute(owner, "ip", "address")
         cluster.lab.heal()

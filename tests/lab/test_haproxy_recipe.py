@@ -77,7 +77,7 @@ class Move:
         self._processes, self._number = processes(lab, *self.others), assignment(lab, self.others[0])
 
     def has_happened(self) -> None:
-        until("another node answers", lambda: answering(self._lab) in self.others, LIMIT_S)
+        until("another node responds", lambda: answering(self._lab) in self.others, LIMIT_S)
         assert "proxy-address runs on" in quorate_output(self._lab, self.others[0], "explain", "group", "proxy-address")
 
     def was_the_only_one(self, assignments: int = 2) -> None:

@@ -181,7 +181,7 @@ async def test_aws_route_names_the_source_check_as_an_obstacle(cloud: Served) ->
     [
         ({"provider": "aws-route", "route_tables": ["rtb-1"], "address": "10.77.9.80"}, "inside the VPC"),
         ({"provider": "aws-private"}, "in no IPv4 subnet of this node"),
-        ({"provider": "hetzner", "token": TOKEN, "metadata_url": "http://127.0.0.1:1"}, "does not answer"),
+        ({"provider": "hetzner", "token": TOKEN, "metadata_url": "http://127.0.0.1:1"}, "does not respond"),
     ],
 )
 async def test_node_check_says_why_a_node_cannot_get_the_address(

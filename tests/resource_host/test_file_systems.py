@@ -528,6 +528,6 @@ def test_file_system_fails_if_its_writes_hang_and_stops_only_when_they_have_ende
         finally:
             subprocess.run(("fsfreeze", "--unfreeze", outer), check=True)
         assert stuck.disk_hangs
-        assert stuck.detail.endswith(f"the disk {device} hangs: it has not answered for 2 s")
+        assert stuck.detail.endswith(f"the disk {device} hangs: it has not responded for 2 s")
         assert not service.state(ReportedState.FAILED).disk_hangs
         assert file_systems.is_released(device)

@@ -120,7 +120,7 @@ async def test_slow_answer_passes_within_the_time_limit_and_fails_after_it() -> 
         spec, processes = with_check(url), MemoryProcesses(World())
         assert await try_health_check(spec, processes) == ""
         hasty = replace(spec, health_check_timeout_ms=5000)
-        assert await try_health_check(hasty, processes) == "no answer within 5000 ms"
+        assert await try_health_check(hasty, processes) == "no response within 5000 ms"
 
 
 @pytest.mark.parametrize("scheme", ["http", "tcp"])

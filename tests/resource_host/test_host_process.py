@@ -371,7 +371,7 @@ def test_program_does_not_start_if_the_sentinel_does_not_answer(tmp_path: Path) 
     with HostUnderTest(tmp_path, "--holdings", str(tmp_path / "nobody.sock")) as host:
         service = host.connect()
         service.send(open_program("sleep 86400"), Online("r", 1))
-        assert "does not answer" in service.state(ReportedState.CANNOT_HERE).detail
+        assert "does not respond" in service.state(ReportedState.CANNOT_HERE).detail
 
 
 @pytest.mark.root

@@ -94,7 +94,7 @@ def test_resource_fails_if_the_server_does_not_answer_and_ends_without_the_serve
     service.state(ReportedState.ONLINE)
     os.kill(int(server.pid.read_text()), signal.SIGSTOP)
     try:
-        assert "does not answer" in service.state(ReportedState.FAILED).detail
+        assert "does not respond" in service.state(ReportedState.FAILED).detail
     finally:
         os.kill(int(server.pid.read_text()), signal.SIGKILL)
     assert not is_mounted_anywhere(server.source)

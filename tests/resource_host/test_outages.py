@@ -98,5 +98,5 @@ async def test_disk_that_answers_no_read_hangs_unless_there_is_an_outage(tmp_pat
     await pass_time(59.0)
     assert not hangs
     await pass_time(60.0)
-    assert hangs == [f"the disk {disk} hangs: it has not answered for 60 s"] * (gap_s < 1)
+    assert hangs == [f"the disk {disk} hangs: it has not responded for 60 s"] * (gap_s < 1)
     await watch.stop()

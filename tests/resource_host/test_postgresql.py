@@ -116,7 +116,7 @@ async def test_lasting_connection_is_renewed_when_it_is_lost_or_silent(replicas:
         await session()
     second = await session()
     assert second != first
-    with pytest.raises(QueryFailed, match="no answer within"):
+    with pytest.raises(QueryFailed, match="no response within"):
         await server.query("SELECT pg_sleep(60)", limit_s=0.1)
     assert await session() not in {first, second}
 

@@ -355,7 +355,7 @@ async def test_page_of_a_silent_node_leads_to_the_other_nodes(window: Window) ->
     async with TcpProxy(int(window.page.url.rpartition(":")[2].strip("/"))) as proxy:
         await window.page.clock.install()
         await window.page.goto(proxy.url)
-        notice = window.page.get_by_text("does not answer")
+        notice = window.page.get_by_text("does not respond")
         await expect(notice).to_be_hidden()
         proxy.cut()
         await window.page.clock.run_for(10_000)

@@ -223,12 +223,12 @@ async def test_assistant_says_which_nodes_lack_something_and_excludes_them(brows
         given = {"own_text": own_text[1], "template": "program", "command_line": "/opt/shop", "user": "root", **answers}
         return (await browser.http.post("/make/service", data=given, headers=OWN)).text
 
-    lacking = "/opt/shop is installed on 1 of the 2 nodes that have answered, not on node2."
+    lacking = "/opt/shop is installed on 1 of the 2 nodes that have responded, not on node2."
     button = 'name="exclude" value="node2">Exclude node2</button>'
     typed = await send(shown="2", name="shop")
     assert lacking in typed.partition('id="says-command_line"')[2].partition("</div>")[0]
     assert button in typed
-    assert '<span class="name">node3</span>, because there was no answer' in typed
+    assert '<span class="name">node3</span>, because there was no response' in typed
     following = await send(shown="2", step="3", name="shop")  # somebody without a script first sees it here
     assert lacking in following
     assert button in following

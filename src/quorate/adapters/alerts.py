@@ -55,7 +55,7 @@ class RealAlertSender:
                     case "command":
                         return await _run_command(receiver, message)
         except TimeoutError:
-            return f"no answer within {LIMIT_S:g} s"
+            return f"no response within {LIMIT_S:g} s"
         except Exception as problem:  # noqa: BLE001 - one receiver with a wrong value must not silence the others
             return _short(f"the settings of {receiver.name} cannot be used: {problem}", secrets)
 
@@ -113,7 +113,7 @@ class _LimitedReader(io.RawIOBase):
     @override
     def readinto(self, buffer: Buffer, /) -> int:
         if self._left_bytes <= 0:
-            raise OSError(f"the answer is larger than {MOST_BYTES} bytes")
+            raise OSError(f"the response is larger than {MOST_BYTES} bytes")
         while (left_s := self._end_s - boot_time_s()) > 0:
             stop_if_abandoned()
             self._connection.settimeout(min(left_s, 0.5))
@@ -122,7 +122,7 @@ class _LimitedReader(io.RawIOBase):
                 self._connection.settimeout(left_s)  # for the next command
                 self._left_bytes -= count
                 return count
-        raise TimeoutError(f"no complete answer within {LIMIT_S:g} s")
+        raise TimeoutError(f"no complete response within {LIMIT_S:g} s")
 
 
 def _server(text: str) -> tuple[str, int]:
@@ -144,7 +144,7 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
         async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.of_node().url_for(url))) as http:
             answer = await http.send(request)
     except NoAnswer as problem:
-        return f"no answer within {LIMIT_S:g} s" if problem.is_late else _short(str(problem), secrets)
+        return f"no response within {LIMIT_S:g} s" if problem.is_late else _short(str(problem), secrets)
     if 200 <= answer.status < 300:
         return ""
     text = complete_lines(answer.content, MOST_BYTES)

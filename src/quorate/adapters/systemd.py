@@ -96,7 +96,7 @@ async def show(unit: str, *properties: str) -> dict[str, str]:
         async with asyncio.timeout(ANSWER_LIMIT_S):
             output = await _systemctl("show", f"--property={','.join(properties)}", "--", unit)
     except TimeoutError:
-        raise SystemdFailed(f"systemd did not answer within {ANSWER_LIMIT_S:g} s") from None
+        raise SystemdFailed(f"systemd did not respond within {ANSWER_LIMIT_S:g} s") from None
     found = dict.fromkeys(properties, "")
     for name, _, value in (line.partition("=") for line in output.splitlines()):
         found[name] = f"{found.get(name, '')}\n{value}".strip()

@@ -51,7 +51,7 @@ QUERY_PARAMETERS: Final = {
         {"type": "string", "pattern": CHANGE_ID_PATTERN},
     ),
     "follow": QueryParameter(
-        "Change nothing, and wait for the effect of the change `change_id`. The value is the `id` in its answer."
+        "Change nothing, and wait for the effect of the change `change_id`. The value is the `id` in its response."
     ),
     "ignore_locked": QueryParameter("Execute the request even if a resource forbids it with a lock.", _FLAG),
     "force": QueryParameter("Stop the instances of a group although other groups need them.", _FLAG),
@@ -78,8 +78,8 @@ QUERY_PARAMETERS: Final = {
         "The names of the lost nodes, separated by commas. `quorum` stands for the quorum resource.", required=True
     ),
     "limit": QueryParameter(
-        "The largest number of objects in the answer. Without it, a list is complete. Only the history has a default: "
-        f"{LIMIT_DEFAULT} changes.",
+        "The largest number of objects in the response. Without it, a list is complete. Only the history has a "
+        f"default: {LIMIT_DEFAULT} changes.",
         {"type": "integer", "minimum": 1, "maximum": MAX_LIMIT},
     ),
     "since": QueryParameter("The first revision, or the id of its change.", required=True),
@@ -89,10 +89,10 @@ QUERY_PARAMETERS: Final = {
         "The month, such as 2026-12. Without it, the current month.", {"type": "string", "pattern": MONTH_PATTERN}
     ),
     "after": QueryParameter(
-        "The last object that the client has received. The answer continues after it. A group or resource is given by "
-        "its name or id, a change by its id or revision, an incident by its id, and an event as in `Last-Event-ID`."
+        "The last object that the client has received. The response continues after it. A group or resource is given "
+        "by its name or id, a change by its id or revision, an incident by its id, and an event as in `Last-Event-ID`."
     ),
-    "idle_s": QueryParameter("End the answer if no event has come for this many seconds.", _SECONDS),
+    "idle_s": QueryParameter("End the response if no event has come for this many seconds.", _SECONDS),
     "changes": QueryParameter(
         "Send only an event `changed` after each change of the cluster database. It names the changed groups.", _FLAG
     ),

@@ -19,7 +19,7 @@ from collections.abc import Iterable
 
 from quorate.model.problems import Problem
 
-UNKNOWN_KEY = "the context does not know the key of the machine that answers"
+UNKNOWN_KEY = "the context does not know the key of the machine that responds"
 
 
 class CallFailed(Exception):

@@ -142,7 +142,7 @@ class LineSplitter:
         """Return the lines that are complete with this chunk. Raise NoAnswer if a line is too long."""
         *lines, self.rest = (self.rest + chunk).split(b"\n")
         if len(self.rest) > LINE_LIMIT_BYTES:
-            raise NoAnswer(f"a line of the answer is longer than {LINE_LIMIT_BYTES} bytes")
+            raise NoAnswer(f"a line of the response is longer than {LINE_LIMIT_BYTES} bytes")
         return lines
 
 

@@ -83,8 +83,8 @@ class ThreeNodes(WebServerDemo):
         began_s = scenario.lab.silence()
         time.sleep(SILENCE_S)
         scenario.lab.heal()
-        scenario.until("the web server answers again", lambda: bool(scenario.answering()))
-        scenario.until("the database answers again", lambda: not scenario.ask("status")["problems"])
+        scenario.until("the web server responds again", lambda: bool(scenario.answering()))
+        scenario.until("the database responds again", lambda: not scenario.ask("status")["problems"])
         return began_s
 
     def _crash(self) -> float:

@@ -115,7 +115,7 @@ class WebServerDemo(Demo):
             f" ({result.node_before or 'no node'} → {result.node_after or 'no node'})"
         )
         self.check(f"interruption of at most {limit_ms:.0f} ms", held=result.outage_ms <= limit_ms)
-        self.check("the service answers again", held=bool(result.node_after))
+        self.check("the service responds again", held=bool(result.node_after))
 
     def _explanation(self) -> list[str]:
         """Return the lines in which the cluster explains why the group is on its present node."""
@@ -142,7 +142,7 @@ class WebServerDemo(Demo):
         both = outages.both_active(probes)
         say("")
         self.say(f"{len(probes)} probes in total")
-        self.check("two nodes never answered at the same time", held=not both)
+        self.check("two nodes never responded at the same time", held=not both)
 
     def steps(self) -> None:
         """Run all steps of the demo. Each subclass defines its own steps."""
@@ -155,5 +155,5 @@ class WebServerDemo(Demo):
         """
         self.scenario.lab.power_on(name, program=python_module("quorate"))
         before = boot_time_s()
-        self.scenario.until(f"the group answers from {name} again", lambda: self.scenario.answering() == name, 30.0)
+        self.scenario.until(f"the group responds from {name} again", lambda: self.scenario.answering() == name, 30.0)
         return before

@@ -226,7 +226,7 @@ class Services(Demo):
         before = self._owners()
         began_s = act()
         self.scenario.until(
-            "all services answer again",
+            "all services respond again",
             lambda: all(self._answers_since(service, began_s) for service in services),
             ALL_ANSWER_LIMIT_S,
         )
@@ -264,7 +264,7 @@ class Services(Demo):
         for service in (WEB, SITE):
             probes = self._probes(service)
             held = not outages.both_active(probes)
-            self.check(f"{service.what}: two nodes never answered at the same time ({len(probes)} probes)", held=held)
+            self.check(f"{service.what}: two nodes never responded at the same time ({len(probes)} probes)", held=held)
         for service in (DATABASE, ORDERS):
             confirmed = sum(probe.ok for probe in self._probes(service))
             stored = int(self._query(service, "select count(*) from written"))

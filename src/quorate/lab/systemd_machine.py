@@ -92,7 +92,7 @@ def wait_for_boot(command: list[str], limit_s: float) -> str:
             if answer.startswith("nsenter: cannot open"):  # the machine has ended
                 return answer
             time.sleep(BOOT_CHECK_INTERVAL_S)
-    return f"systemd has not started all units within {limit_s:.0f} s (its last answer: {answer})"
+    return f"systemd has not started all units within {limit_s:.0f} s (its last response: {answer})"
 
 
 def _install(machine: str, root: Path, *, with_quorate: bool) -> None:

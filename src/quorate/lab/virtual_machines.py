@@ -94,7 +94,7 @@ class VirtualMachines(Namespaces):
                 return
             answer = error_text(done)
             time.sleep(1.0)  # the machine cannot report that ssh listens
-        problem = f"it has not booted within {limit_s:.0f} s (the last answer: {answer})"
+        problem = f"it has not booted within {limit_s:.0f} s (the last response: {answer})"
         raise self._not_started(machine, problem)
 
     @override
@@ -223,7 +223,7 @@ class VirtualMachines(Namespaces):
                 return done.stdout.splitlines()
             problem = error_text(done)
         except subprocess.TimeoutExpired:
-            problem = "the machine does not answer"
+            problem = "the machine does not respond"
         command, log = " ".join(words), self._log(machine)
         raise LabError("lab_command_failed", command=command, machine=machine.name, problem=problem, log=log)
 

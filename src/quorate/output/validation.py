@@ -39,7 +39,7 @@ def result_of(report: ValidationReport) -> str:
 def machine_result(machine: ValidatedMachine) -> str:
     """Return the result of one machine in a few words."""
     if not machine.status:
-        return "no answer"
+        return "no response"
     if machine.status & ValidationStatus.HAS_FAILURES:
         return "failed"
     return "passed, with warnings" if machine.status & ValidationStatus.HAS_WARNINGS else "passed"

@@ -112,7 +112,7 @@ MANIFEST: Final = Manifest(
         ),
         ms_property(
             "probe_fresh_ms",
-            "how long the result of an early check is valid, if no machine answered",
+            "how long the result of an early check is valid, if no machine responded",
             default=5_000,
             maximum=60_000,
         ),

@@ -45,7 +45,7 @@ def ms_property(name: str, words: str, *, default: int, minimum: int = 0, maximu
 
 
 DISK_TIMEOUT: Final = ms_property(
-    "disk_timeout_ms", "time without an answer after which the disk counts as hanging; 0: never", default=180_000
+    "disk_timeout_ms", "time without a response after which the disk counts as hanging; 0: never", default=180_000
 )
 """iSCSI reports errors after 120 s, and they end a group more gently. So the default is longer."""
 

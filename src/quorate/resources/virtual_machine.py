@@ -269,7 +269,7 @@ class VirtualMachine(ResourceType):
         if end.exit_code == 0:
             return "" if end.output.startswith("shut off") else " ".join(end.output.split())
         if "failed to connect" in end.output:
-            raise MissingForNow(f"libvirt does not answer on this node: {end.text}")
+            raise MissingForNow(f"libvirt does not respond on this node: {end.text}")
         return ""
 
     async def _read_mark(self, domain: str) -> str:

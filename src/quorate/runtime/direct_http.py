@@ -73,7 +73,7 @@ class _Answer:
     def _exactly(self, size: int) -> Iterator[bytes]:
         while size:
             if size < 0 or not (part := self._file.read1(min(size, PART_BYTES))):
-                raise ValueError("the answer is incomplete")
+                raise ValueError("the response is incomplete")
             size -= len(part)
             yield part
 
@@ -84,13 +84,13 @@ class _Answer:
                 return headers
             name, _, value = line.lower().partition(":")
             headers[name] = value.strip()
-        raise ValueError("the answer has too many headers")
+        raise ValueError("the response has too many headers")
 
     def _line(self, form: str) -> str:
         """Read a line that must have this form, and return the first group of the form."""
         line = self._file.readline(PART_BYTES).decode("latin-1")
         if (found := re.fullmatch(form + r"\r\n", line)) is None:
-            raise ValueError("the answer is not valid HTTP" if line else "the server has closed the connection")
+            raise ValueError("the response is not valid HTTP" if line else "the server has closed the connection")
         return found[1]
 
 
@@ -190,4 +190,4 @@ def _failures(*, was_sent: bool) -> Iterator[None]:
         yield
     except (OSError, ValueError) as problem:
         is_late = isinstance(problem, TimeoutError)
-        raise NoAnswer(str(problem) or "no answer", was_sent=was_sent, is_late=is_late) from problem
+        raise NoAnswer(str(problem) or "no response", was_sent=was_sent, is_late=is_late) from problem

@@ -38,10 +38,10 @@ class DiskWork:
         """
         while self._busy is not None and not self._busy.done():
             if not self._wait_s or not (await asyncio.wait({self._busy}, timeout=self._wait_s))[0]:
-                raise DiskNotResponding(f"{self._name} does not answer")
+                raise DiskNotResponding(f"{self._name} does not respond")
         self._busy = done = start_thread(work, self._name, daemon=True)
         try:
             async with asyncio.timeout(self._limit_s):  # `wait_for` of Python 3.11 can hide a cancellation
                 return await asyncio.shield(done)
         except TimeoutError as late:
-            raise DiskNotResponding(f"{self._name} has not answered for {self._limit_s:g} s") from late
+            raise DiskNotResponding(f"{self._name} has not responded for {self._limit_s:g} s") from late

@@ -141,4 +141,4 @@ def _failures() -> Iterator[None]:
     except (httpx2.HTTPError, httpx2.InvalidURL, OSError) as problem:
         not_sent = isinstance(problem, httpx2.ConnectError | httpx2.ConnectTimeout | httpx2.InvalidURL)
         is_late = isinstance(problem, httpx2.TimeoutException | TimeoutError)
-        raise NoAnswer(str(problem) or "no answer", was_sent=not not_sent, is_late=is_late) from problem
+        raise NoAnswer(str(problem) or "no response", was_sent=not not_sent, is_late=is_late) from problem

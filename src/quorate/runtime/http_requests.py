@@ -51,5 +51,5 @@ class HttpAnswer:
 def wants_more(request: HttpRequest, content: bytearray) -> bool:
     """Return True if more of the answer should be read. Raises NoAnswer if it is too large."""
     if len(content) > request.most_bytes and not request.cuts:
-        raise NoAnswer(f"the answer is larger than {request.most_bytes} bytes")
+        raise NoAnswer(f"the response is larger than {request.most_bytes} bytes")
     return len(content) < request.most_bytes or not request.cuts

@@ -45,7 +45,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
             ["/opt/shop is installed on 1 of the 3 nodes that are up, not on node1 and node3 (it is empty)"],
         ),
         ((BROKEN, LACKS), ["/opt/shop is not installed on any node that is up (it is empty)"]),
-        ((HAS, None, LACKS), ["/opt/shop is installed on 1 of the 2 nodes that have answered, not on node3"]),
+        ((HAS, None, LACKS), ["/opt/shop is installed on 1 of the 2 nodes that have responded, not on node3"]),
         (
             (HAS, HAS, NO_TYPE),
             [

@@ -277,9 +277,9 @@ def test_node_that_has_never_reached_the_database_reports_this_from_its_start() 
     assert runs is not None
     assert alone is not None
     assert (runs.code, alone.code) == ("database_unread", "database_unread_and_no_lease")
-    assert "has not answered this node since its start 1 s ago" in runs.what
+    assert "has not responded to this node since its start 1 s ago" in runs.what
     assert "lease" not in runs.what
-    assert alone.what.endswith("The node has no lease: it runs no resources until the cluster database answers")
+    assert alone.what.endswith("The node has no lease: it runs no resources until the cluster database responds")
 
 
 async def test_node_stop_warns_of_a_lost_majority_if_the_quorum_resource_does_not_run(two: NodeInMemory) -> None:

@@ -36,7 +36,7 @@ UNREACHED = replace(SEES, reached=False, problem="timed out")
             "witness",
             replace(RUNS, runs=False, problem="no space"),
             UNREACHED,
-            "the witness host answers, but its etcd member does not run: no space",
+            "the witness host responds, but its etcd member does not run: no space",
         ),
     ],
 )

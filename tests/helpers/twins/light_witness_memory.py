@@ -49,9 +49,9 @@ class MemoryWitnessAccess:
         self._witness.record = wanted
         if self._node in self._witness.lose_answers:
             self._witness.lose_answers.discard(self._node)
-            raise WitnessLost("the answer was lost")
+            raise WitnessLost("the response was lost")
         return True
 
     def _answer(self) -> None:
         if self._node in self._witness.cut_off:
-            raise WitnessLost("the witness does not answer")
+            raise WitnessLost("the witness does not respond")

@@ -62,7 +62,7 @@ class MemoryStorageAccess:
     def answer(self) -> None:
         """Raise StorageLost if this node is cut off."""
         if self.node in self.storage.cut_off:
-            raise StorageLost("the storage does not answer")
+            raise StorageLost("the storage does not respond")
 
     async def check(self) -> tuple[Problem, ...]:
         """Return no problems. Raises StorageLost if this node is cut off."""

@@ -179,7 +179,7 @@ class MemoryClient:
             raise StoreAlarm(self._store.alarm)
         snapshot = self._store.engine.read(keys, prefixes)
         if fault is Fault.LATE_ANSWER and not await self._store.answer_released(timeout_s):
-            raise StoreUnavailable("no answer in time")
+            raise StoreUnavailable("no response in time")
         await asyncio.sleep(0)  # other tasks may run between execution and answer, as with a real database
         return snapshot
 
@@ -198,11 +198,11 @@ class MemoryClient:
             case _:
                 committed = self._store.execute(call)
         if fault is Fault.LOST_ANSWER:
-            raise OutcomeUnknown("the answer was lost")
+            raise OutcomeUnknown("the response was lost")
         if fault is Fault.ALARM_AFTER_EXECUTION:
             raise StoreAlarm("NOSPACE")
         if fault is Fault.LATE_ANSWER and not await self._store.answer_released(timeout_s):
-            raise OutcomeUnknown("no answer in time")
+            raise OutcomeUnknown("no response in time")
         await asyncio.sleep(0)  # other tasks may run between execution and answer
         return committed
 

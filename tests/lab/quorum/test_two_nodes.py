@@ -81,7 +81,7 @@ def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the
     other = "node2" if victim == "node1" else "node1"
     two.cli(1, "group", "move", GROUP, "--to", victim, "--wait")
     two.lab.power_off(victim)
-    two.until("the group answers from the other node", lambda: two.answering() == other)
+    two.until("the group responds from the other node", lambda: two.answering() == other)
     two.until("it has the storage, too", lambda: holder(two) == other)
     shown = two.ask("quorum", "show")
     assert (shown["needed"], shown["further_losses"]) == (2, 0)

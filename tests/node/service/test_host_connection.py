@@ -334,4 +334,4 @@ async def test_operation_of_a_type_gets_its_answer_and_fails_if_the_host_ends(tm
         host.say(channel.ControlAnswer(asked()[0].request_id, "done"))
         assert (await first).body == "done"
         await host.hang_up()
-        assert "does not answer" in (await second).problem
+        assert "does not respond" in (await second).problem

@@ -129,7 +129,7 @@ async def test_receiver_that_never_answers_delays_nobody_else(tmp_path: Path) ->
         assert sender.waiting == 0, "a service that stops leaves no message behind"
         world.alert_sender = sender
         tested = await check_receiver(world, "slow", limit_s=0.01)
-        assert (tested.succeeded, tested.problem) == (False, "no answer within 0.01 s")
+        assert (tested.succeeded, tested.problem) == (False, "no response within 0.01 s")
         assert TEST_LIMIT_S < ANSWER_LIMIT_S, "the answer must come before the client gives up"
 
 

@@ -98,7 +98,7 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
         yield made
 
 
-@pytest.mark.parametrize("trouble", ["no answer from the cluster database", "no coordinator", "unable to record"])
+@pytest.mark.parametrize("trouble", ["no response from the cluster database", "no coordinator", "unable to record"])
 async def test_trouble_that_lasts_gives_one_began_and_one_ended(node: Node, trouble: str) -> None:
     def have(what: str) -> None:
         node.has_database, node.cannot_record = "database" not in what, "record" in what

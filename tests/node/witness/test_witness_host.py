@@ -349,7 +349,7 @@ async def test_witness_leaves_only_by_force_if_too_few_nodes_answer(tmp_path: Pa
     folder = joined(tmp_path)
     async with nodes_that_list(folder, "https://other:1", None):
         code, what = await refusal(tmp_path, "alpha")
-        assert (code, "no answer from node2" in what) == ("witness_vote_unknown", True)
+        assert (code, "no response from node2" in what) == ("witness_vote_unknown", True)
         await leave_cluster(FilePaths(tmp_path), "alpha", force=True)
     assert not folder.path.exists()
 

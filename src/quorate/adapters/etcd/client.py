@@ -411,7 +411,7 @@ def _decode(content: bytes, kind: type[AnyMessage]) -> AnyMessage:
     try:
         return decode(content, kind)
     except ValueError as error:
-        raise NoAnswer(f"the answer is not from etcd: {error}") from error
+        raise NoAnswer(f"the response is not from etcd: {error}") from error
 
 
 def _path(call: str) -> str:

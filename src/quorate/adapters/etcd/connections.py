@@ -149,7 +149,7 @@ class Connections:
         if problem is not None:
             raise problem
         if len(content) < _PREFIX_BYTES or len(content) != _PREFIX_BYTES + int.from_bytes(content[1:_PREFIX_BYTES]):
-            raise NoAnswer("the answer is not from etcd")
+            raise NoAnswer("the response is not from etcd")
         return content[_PREFIX_BYTES:]
 
     async def get(self, endpoint: str, path: str, limit_s: float) -> str:
@@ -214,7 +214,7 @@ def problem_of(headers: Mapping[str, str]) -> EtcdError | None:
     """Return the error with which an answer has ended, or None if the request was successful."""
     code = headers.get("grpc-status", "")
     if not code.isdecimal():
-        return NoAnswer(f"HTTP status {headers.get(':status')} without an answer of etcd")
+        return NoAnswer(f"HTTP status {headers.get(':status')} without a response from etcd")
     return Refused(int(code), unquote(headers.get("grpc-message", ""))) if int(code) else None
 
 

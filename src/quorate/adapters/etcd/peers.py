@@ -128,5 +128,5 @@ def read_members(body: bytes, where: str) -> tuple[Member, ...]:
     try:
         listed = _LIST.decode(body)
     except DECODING_ERRORS as problem:
-        raise PeerUnreachable(f"{where}: the answer is not a list of members: {problem}") from problem
+        raise PeerUnreachable(f"{where}: the response is not a list of members: {problem}") from problem
     return tuple(Member(**msgspec.structs.asdict(member)) for member in listed)

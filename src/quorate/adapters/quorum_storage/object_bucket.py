@@ -114,7 +114,7 @@ class Bucket:
                 with belonging_to(self._pool):
                     return await in_thread(self._ask, request)
         except TimeoutError as problem:
-            raise BucketLost(f"{self._bucket_text} has not answered for {self._limit_s:g} s") from problem
+            raise BucketLost(f"{self._bucket_text} has not responded for {self._limit_s:g} s") from problem
 
     # The methods below run in a thread.
 

@@ -78,7 +78,7 @@ class Objects:
                     return False
                 return await self._write(found, wanted)
         except TimeoutError as problem:
-            raise WitnessLost(f"the witness has not answered for {self._limit_s:g} s") from problem
+            raise WitnessLost(f"the witness has not responded for {self._limit_s:g} s") from problem
         except (BucketLost, Damaged) as lost:
             raise WitnessLost(str(lost)) from lost
 

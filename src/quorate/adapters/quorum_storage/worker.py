@@ -38,7 +38,7 @@ class Worker:
         may be able to write to the storage, and nothing that they write there may end the service.
         """
         if self._hangs():
-            raise StorageLost(f"{self._name} does not answer")
+            raise StorageLost(f"{self._name} does not respond")
         return await self._result(asyncio.get_running_loop().run_in_executor(self._pool, work), limit_s)
 
     async def clean_up(self, work: Callable[[], object]) -> None:
@@ -63,7 +63,7 @@ class Worker:
         await asyncio.wait([task], timeout=limit_s)  # unlike `timeout`, it takes an answer that a busy loop sees late
         if not task.done():
             self._leave_behind(task)
-            raise StorageLost(f"{self._name} has not answered for {limit_s:g} s")
+            raise StorageLost(f"{self._name} has not responded for {limit_s:g} s")
         try:
             return task.result()
         except self._answers:

@@ -135,7 +135,7 @@ def decode_keys(data: bytes) -> tuple[int, ...]:
 def _length(data: bytes) -> int:
     """Return the length that an answer gives for its content."""
     if len(data) < 8:
-        raise ScsiProblem(f"the device sent only {len(data)} bytes, which is too short for an answer")
+        raise ScsiProblem(f"the device sent only {len(data)} bytes, which is too short for a response")
     return int.from_bytes(data[4:8])
 
 

@@ -103,7 +103,7 @@ def _answers(route: Route) -> Iterator[tuple[int, Json]]:
         yield 200, {"description": "The change is done, or nothing had to be changed.", "content": answer}
         yield 202, {"description": "The operation has started, but has not finished yet.", "content": answer}
     else:
-        yield 200, {"description": "The answer.", "content": answer}
+        yield 200, {"description": "The response.", "content": answer}
     refers = "{name}" in route.path or bool(route.query) or route.input_type is not NoInput
     for status, known in ANSWERS.items():
         if (refers or not known.if_names) and (route.changes or not known.if_changes):

@@ -13,15 +13,14 @@ from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup, Rep
 from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resources import NewResource, ResourceChange
 
-ABOUT: Final = """Every node offers this API, and any node can answer any request.
+ABOUT: Final = """Every node offers this API, and any node can handle any request.
 
-A request that changes the cluster is answered as soon as the change is stored. With `wait_s`, the answer comes when the
-change has taken effect. With `preview`, nothing is changed, and the answer shows the effects.
+A request that changes the cluster gets its response as soon as the change is stored. With `wait_s`, the response
+comes when the change has taken effect. With `preview`, nothing is changed, and the response shows the effects.
 
-A request that is not executed is answered with a list of all problems. Unknown fields and parameters are problems,
-too.
+A request that is not executed gets a list of all problems. Unknown fields and parameters are problems, too.
 
-Read requests with the header `Accept: text/plain` are answered with the text that the command line prints, if the view
+Read requests with the header `Accept: text/plain` get the text that the command line prints, if the view
 has such a form. Otherwise, the status is 406."""
 
 
@@ -88,7 +87,7 @@ ANSWERS: Final[Mapping[int, FailureAnswer]] = {
     422: FailureAnswer("WrongRequest", "The request is wrong. Nothing was changed."),
     500: FailureAnswer("Fault", "Quorate has a fault. The result of the request is not known."),
     503: FailureAnswer("Unavailable", "The node cannot execute the request now. Nothing was changed."),
-    504: FailureAnswer("ResultUnknown", "The answer was lost. The result of the request is not known."),
+    504: FailureAnswer("ResultUnknown", "The response was lost. The result of the request is not known."),
 }
 """The answers to failed requests, by status."""
 

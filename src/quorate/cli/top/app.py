@@ -162,7 +162,7 @@ class Top(App[None]):
     def _title(self, summary: ClusterSummary) -> str:
         status, as_of = summary.status, summary.status.as_of
         if self._feed.problems:
-            return f"{as_of.answered_by} does not answer. As of {summary.age_s:.0f} s ago. Connecting again…"
+            return f"{as_of.answered_by} does not respond. As of {summary.age_s:.0f} s ago. Connecting again…"
         if summary.is_old:
             return f"{as_of.answered_by} has no majority, and what you see is {summary.age_s:.0f} s old."
         counts = f"{counted(len(status.nodes), 'node')}, {counted(len(status.groups), 'group')}"

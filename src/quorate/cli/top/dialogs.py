@@ -186,7 +186,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         """Close the dialog without a change."""
         if self._is_applying:
             title = self._action.title.replace("{}", self._object)
-            self.notify(f"{title}: the cluster has not answered yet", markup=False)
+            self.notify(f"{title}: the cluster has not responded yet", markup=False)
         self.close(None)
 
     def action_page(self, step: int) -> None:

@@ -269,5 +269,5 @@ async def check_receiver(context: Context, name: str, limit_s: float = TEST_LIMI
         async with asyncio.timeout(limit_s):
             why = await context.alert_sender.send(receiver, secrets, message)
     except TimeoutError:
-        why = f"no answer within {limit_s:g} s"
+        why = f"no response within {limit_s:g} s"
     return AlertTest(receiver=receiver.name, answered_by=node, succeeded=not why, problem=why)

@@ -91,7 +91,7 @@ def older_problem(name: str, what: str) -> Problem:
 
 def failing_problem(name: str, fact: MemberFact) -> Problem:
     """Return the problem that describes why a member of the database does not work."""
-    where, why = f"node.{name}", fact.detail or "no answer"
+    where, why = f"node.{name}", fact.detail or "no response"
     if fact.port:
         return error("store_port_taken", where=where, node=name, why=why, port=fact.port)
     match fact.age:

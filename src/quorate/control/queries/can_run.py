@@ -88,11 +88,11 @@ class _Asked(LocalValue):
 
     @property
     def one(self) -> str:
-        return f"{self.noun} that {'has answered' if self.has_silent else 'is up'}"
+        return f"{self.noun} that {'has responded' if self.has_silent else 'is up'}"
 
     @property
     def many(self) -> str:
-        return f"{self.noun}s that {'have answered' if self.has_silent else 'are up'}"
+        return f"{self.noun}s that {'have responded' if self.has_silent else 'are up'}"
 
 
 def _type_checks(type_name: str, heard: Mapping[str, NodeAnswer]) -> dict[str, NodeCheck]:

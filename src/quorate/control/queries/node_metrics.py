@@ -79,7 +79,7 @@ def _counters(context: Context) -> Iterator[Metric]:
     known, view = context.measurements, context.view
     yield _histogram(
         "quorate_database_request_duration_seconds",
-        "How long the cluster database took to answer this node.",
+        "How long the cluster database took to respond to this node.",
         "operation",
         known.database,
     )

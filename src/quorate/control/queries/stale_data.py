@@ -68,7 +68,7 @@ def remedy_for_silence(
     if has_majority(voters, heard - idle):
         return (
             f"open TCP ports {ports} between the nodes: heartbeats arrive from a majority of the voters, but the "
-            "cluster database does not answer. See also the log of this node. An etcd member that hangs is restarted "
+            "cluster database does not respond. See also the log of this node. An etcd member that hangs is restarted "
             "within 15 s"
         )
     named[QUORUM_VOTER] = QUORUM_RESOURCE

@@ -111,7 +111,7 @@ def light_witness_step(
     written. `won` is None as soon as this node sends another write.
     """
     if not now.reached:
-        return Blocked("the light witness does not answer") if not now.leads else None
+        return Blocked("the light witness does not respond") if not now.leads else None
     if now.record is None and now.seen:
         # Nobody knows what the lost record said, or which node relies on it. Only a person may open a new record, after
         # both nodes have stopped using the light witness.

@@ -37,7 +37,7 @@ def storage_objection(view: ClusterView) -> str:
         if fact is None:
             return f"{name} has not checked the quorum storage yet"
         if not fact.reached or fact.code:
-            return f"{name} cannot use the quorum storage: {fact.problem or 'no answer'}"
+            return f"{name} cannot use the quorum storage: {fact.problem or 'no response'}"
         if fact.controls_storage and node != holder:
             return (
                 f"{node_title(view, holder)} and {name} control different storages, so the quorum storage is not shared"
@@ -74,7 +74,7 @@ def storage_problem(view: ClusterView) -> str:
         return objection
     quorum_report = view.quorum_member_report()
     if quorum_report is not None and not quorum_report.runs:
-        return f"the witness host answers, but its etcd member does not run: {quorum_report.problem}"
+        return f"the witness host responds, but its etcd member does not run: {quorum_report.problem}"
     for node in sorted(view.authority.up()):
         fact = view.quorum_fact(node)
         if fact is not None and not fact.reached:

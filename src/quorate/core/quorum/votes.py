@@ -293,7 +293,7 @@ def _bring_quorum(vote_state: VoteState) -> VoteStep | None:
     if not vote_state.storage:
         return None
     if not vote_state.placed:
-        return VoteWait("no node controls the quorum storage yet, or the witness host does not answer")
+        return VoteWait("no node controls the quorum storage yet, or the witness host does not respond")
     if vote_state.lacks_data:  # this report would be taken for one about the new member, which would be removed
         return VoteWait("the nodes still report the missing data of the previous member")
     if vote_state.objection:

@@ -32,7 +32,7 @@ def make_report(measured: Measurements, at: str) -> ValidationReport:
     """Return the report about these measurements. `at` is the time of the report."""
     checks = tuple(check(measured) for check in CHECKS)
     if not measured.machines:
-        missing = (replace(one, result="not_run", found="no machine has answered", problems=()) for one in checks[1:])
+        missing = (replace(one, result="not_run", found="no machine has responded", problems=()) for one in checks[1:])
         checks = (checks[0], *missing)
     status = _status(checks)
     machines = (

@@ -51,7 +51,7 @@ def check_answers(measured: Measurements) -> ValidationCheck:
     ]
     problems += [replace(one, where=place(machine)) for machine, why in measured.joining.items() for one in why]
     total = len(measured.machines) + len(measured.silent)
-    found = f"{len(measured.machines)} of {counted(total, 'machine')} answered"
+    found = f"{len(measured.machines)} of {counted(total, 'machine')} responded"
     if asked := measured.joining.keys() & measured.machines.keys():
         accepted = names_in_words(machine for machine in asked if not measured.joining[machine])
         found += f"; cluster {measured.cluster} would accept {accepted or 'no new machine'}"

@@ -51,7 +51,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "revocation_unfinished": Message(
         "the access of {user} was revoked, but the person may have got a new certificate at the same moment",
-        cause="The cluster database stopped answering before this was checked, or new certificates came again and "
+        cause="The cluster database stopped responding before this was checked, or new certificates came again and "
         "again.",
         remedy="run the command again, until it succeeds or does not know the name: quorate user revoke {user!q}",
     ),
@@ -74,13 +74,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "too_many_requests": Message(
         "{caller} already has {most} open requests on this node",
-        cause="The number is limited, so that one caller cannot keep the node from answering others.",
-        remedy="wait for the answers, or stop programs that follow events, and try again",
+        cause="The number is limited, so that one caller cannot keep the node from responding to others.",
+        remedy="wait for the responses, or stop programs that follow events, and try again",
         status=429,
     ),
     "sign_in_refused": Message(
         "the name or the password is wrong",
-        cause="The answer does not say which of them is wrong, so that nobody learns the names of users.",
+        cause="The response does not say which of them is wrong, so that nobody learns the names of users.",
         remedy="try again; an administrator can set a new password: quorate user password PERSON",
         status=403,
     ),
@@ -108,7 +108,7 @@ PROBLEMS: Final[Messages] = {
         cause="The node has just started, or the cluster database has no majority. Until the node has read the cluster "
         "database, it knows neither the objects of the cluster nor the other nodes.",
         remedy="start the other nodes, because a majority of the voters must be up; then wait until "
-        "`quorate status` answers",
+        "`quorate status` responds",
         status=503,
     ),
     "name_form": Message(
@@ -154,7 +154,7 @@ PROBLEMS: Final[Messages] = {
         status=403,
     ),
     "outcome_unknown": Message(
-        "the cluster database did not answer: the change may have been made, or may still be made",
+        "the cluster database did not respond: the change may have been made, or may still be made",
         cause="The connection to the cluster database broke while the change was being written. The change is never "
         "made twice.",
         remedy="check whether the change was made; if not, run the command again",
@@ -256,7 +256,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "token_refused": Message(
         "this token is unknown or already used",
-        cause="Each token lets one machine join. The answer is the same for unknown and for used tokens, so "
+        cause="Each token lets one machine join. The response is the same for unknown and for used tokens, so "
         "that nobody can find out tokens by trying.",
         remedy=_JOIN_AGAIN,
     ),

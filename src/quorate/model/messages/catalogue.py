@@ -72,7 +72,7 @@ EVENTS: Final[dict[str, Messages]] = {"changes": events.EVENTS, "steps of incide
 """The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in `AREAS`."""
 
 STATUSES: Final = (403, 429, 503, 413, 409, 422, 406, 404)
-"""The HTTP statuses of messages. An answer with several problems gets the first status that one of them has."""
+"""The HTTP statuses of messages. A response with several problems gets the first status that one of them has."""
 
 _BY_CODE: Final[Messages] = {code: message for area in AREAS.values() for code, message in area.items()}
 

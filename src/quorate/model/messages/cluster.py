@@ -108,7 +108,7 @@ PROBLEMS: Final[Messages] = {
         "reservation=required for its resource",
     ),
     "fence_agent_missing": Message(
-        "the fence agent {agent} is not installed on the node that answers this request",
+        "the fence agent {agent} is not installed on the node that handles this request",
         cause="The device was created, but this node cannot use it yet. Other nodes were not checked.",
         remedy="install the package fence-agents on every node, because any node may have to fence another",
     ),
@@ -146,7 +146,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "fence_call_failed": Message(
         "fence device {device} did not power off {node!n}: {why}",
-        cause="The fence agent has failed, or has not answered in time. The machine may still run.",
+        cause="The fence agent has failed, or has not responded in time. The machine may still run.",
         remedy="test the device: quorate fence test {device!q}",
     ),
     "fence_of_own_node": Message(

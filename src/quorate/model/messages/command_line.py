@@ -86,7 +86,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "log_incomplete": Message(
         "the lines from {nodes} are missing",
-        cause="Each node keeps its own lines. These nodes are down, or have not answered in time.",
+        cause="Each node keeps its own lines. These nodes are down, or have not responded in time.",
         remedy="see which nodes are up: quorate status",
     ),
     "name_given_twice": Message(

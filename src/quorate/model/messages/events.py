@@ -172,7 +172,7 @@ EVENTS: Final[Messages] = {
     "reconnected": Message(
         "earlier events may be missing. Read the current state of the cluster",
         cause="The client has just begun to watch, or it was disconnected for so long that this node has deleted older "
-        "events. Or another node answers now, or the daemon of the node restarted.",
+        "events. Or another node responds now, or the daemon of the node restarted.",
     ),
     "resource_changed": Message(
         "resource {name} was changed: {fields:PROPERTIES}",

@@ -257,13 +257,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "no_loss_to_accept": Message(
         "group {group} does not wait for missing replicas, so there is no loss to accept",
-        cause="`--accept-loss` is only for a group whose replicas have answered, but may lack acknowledged changes.",
+        cause="`--accept-loss` is only for a group whose replicas have responded, but may lack acknowledged changes.",
         remedy="see what the group waits for: quorate explain group {group!q}",
         status=409,
     ),
     "no_replica_answered": Message(
-        "no replica of group {group} has answered",
-        cause="The cluster continues with the newest replica that has answered.",
+        "no replica of group {group} has responded",
+        cause="The cluster continues with the newest replica that has responded.",
         remedy="start a node that has a replica, and check that the disk with its data is mounted; `quorate explain "
         "group {group!q}` names the nodes",
     ),

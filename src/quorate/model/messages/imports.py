@@ -282,9 +282,9 @@ PROBLEMS: Final[Messages] = {
         remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
     ),
     "import_ping": Message(
-        "{name} has become the check {check}: one answer is enough, and the group keeps running if no node gets one",
-        cause="Pacemaker counts the hosts that answer, and can stop a resource everywhere. A check only moves groups.",
-        remedy="if all hosts must answer, create one check for each host",
+        "{name} has become the check {check}: one response is enough, and the group keeps running if no node gets one",
+        cause="Pacemaker counts the hosts that respond, and can stop a resource everywhere. A check only moves groups.",
+        remedy="if all hosts must respond, create one check for each host",
     ),
     "import_ping_names": Message(
         "{name} was not carried over, because its host_list is not a list of IP addresses",

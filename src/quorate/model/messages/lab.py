@@ -102,7 +102,7 @@ PROBLEMS: Final[Messages] = {
         remedy="check that the packages iproute2 and nftables are installed, and that the kernel supports the command",
     ),
     "lab_silent": Message(
-        "no node of the lab answers quorate {command}: {problems}",
+        "no node of the lab responds to quorate {command}: {problems}",
         cause="All nodes of the lab are off or frozen, or the command fails on each of them.",
         remedy="see the state of the nodes: quorate lab status",
     ),
@@ -193,12 +193,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "prober_failed": Message(
         "the prober exited with status {status}, so its record {file} is not reliable",
-        cause="The prober measures how long a service does not answer. It has printed why it exited.",
+        cause="The prober measures how long a service does not respond. It has printed why it exited.",
         remedy="run the demo or the benchmark again",
     ),
     "prober_silent": Message(
         "the prober does not write its record {file}",
-        cause="The prober measures how long a service does not answer. It could not start, or the disk is full.",
+        cause="The prober measures how long a service does not respond. It could not start, or the disk is full.",
         remedy="free disk space, then run the demo or the benchmark again",
     ),
 }

@@ -330,7 +330,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "store_member_fails": Message(
         "the etcd member of {node!n} does not work: {why}",
-        cause="The member exits again and again, or does not answer. The vote of the member counts as lost.",
+        cause="The member exits again and again, or does not respond. The vote of the member counts as lost.",
         remedy="see the cause in /var/log/quorate/etcd.log on {node!n}, and check if its disk is full or slow; "
         "if the data is damaged: quorate node rebuild-member {node!q}",
     ),
@@ -392,7 +392,7 @@ PROBLEMS: Final[Messages] = {
         remedy="give a port from 1 to 65534; the witness host also uses the next port",
     ),
     "witness_release_differs": Message(
-        "the witness host has release {release}, but the node that answers has release {expected}",
+        "the witness host has release {release}, but the node that responds has release {expected}",
         cause="The witness host runs an etcd member, which needs the same release.",
         remedy="install the same version of Quorate on the witness host as on the nodes: {version}",
     ),

@@ -75,7 +75,7 @@ PROBLEMS: Final[Messages] = {
         remedy="delete attributes that are not needed any more",
     ),
     "program_database_silent": Message(
-        "the cluster database does not answer: {problem}",
+        "the cluster database does not respond: {problem}",
         cause="This node has no connection to the majority of the cluster, or the cluster database has a problem.",
         remedy="repeat the request later; the program can continue its work meanwhile",
     ),
@@ -100,7 +100,7 @@ PROBLEMS: Final[Messages] = {
         remedy="store large data in a file, and let a checkpoint take it to the next node",
     ),
     "program_service_silent": Message(
-        "the daemon of this node does not answer",
+        "the daemon of this node does not respond",
         cause="The daemon is stopped, is restarting for a long time, or cannot reach the cluster database.",
         remedy="repeat the request later; the program can continue its work meanwhile",
     ),

@@ -11,7 +11,7 @@ PROBLEMS: Final[Messages] = {
         "this node's snapshot of the cluster database cannot be updated: {problem}",
         cause="Each node keeps a snapshot of the cluster database that can be read while the node is stopped. If an "
         "update fails, the previous snapshot stays.",
-        remedy="free disk space on this node, and check that the disk answers; the node also works without a "
+        remedy="free disk space on this node, and check that the disk responds; the node also works without a "
         "current snapshot",
     ),
     "database_went_back": Message(
@@ -100,7 +100,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "store_member_unreached": Message(
         "this node cannot reach the etcd member of {node!n} (TCP port {client_port}), although {node!n} runs",
-        cause="The heartbeats of the other node arrive, but its etcd member does not answer. Often a firewall "
+        cause="The heartbeats of the other node arrive, but its etcd member does not respond. Often a firewall "
         "blocks TCP.",
         remedy="first see what quorate status on {node!n} reports, for example another program on its ports; "
         "otherwise open TCP ports {client_port} and {peer_port} between all nodes, and check the firewall of {node!n}",

@@ -9,7 +9,7 @@ from quorate.model.messages.message import Message, Messages
 PROBLEMS: Final[Messages] = {
     "more_problems": Message(
         "there are {more} of this kind",
-        cause="An answer lists only the first ten problems of each kind.",
+        cause="A response lists only the first ten problems of each kind.",
         remedy="correct the listed problems first",
     ),
     "backup_failing": Message(

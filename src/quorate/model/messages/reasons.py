@@ -307,7 +307,7 @@ REASONS: Final[Messages] = {
     ),
     "replicas_missing": Message(
         "acknowledged changes of resource {subject:RESOURCE} may be only on {node}, or on {detail:NODES}",
-        cause="The replicas that have answered may lack changes. The group waits until the previous primary answers, "
+        cause="The replicas that have responded may lack changes. The group waits until the previous primary responds, "
         "or the replicas on these nodes.",
     ),
     "replica_data_lost": Message(
@@ -390,7 +390,7 @@ REASONS: Final[Messages] = {
         cause="The property `acceptable_loss` of the resource is `any`, so the group does not wait for a person.",
     ),
     "newest_answer": Message(
-        "of the replicas of resource {subject:RESOURCE} that have answered, the one on {node} is the newest",
+        "of the replicas of resource {subject:RESOURCE} that have responded, the one on {node} is the newest",
         cause="Other replicas were missing, and the loss of their changes was accepted. Or the type acknowledges "
         "changes before a replica has them, so that no replica is certain to have everything.",
     ),

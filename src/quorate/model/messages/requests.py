@@ -10,8 +10,8 @@ _SET_CLOCK: Final = "set the clock that is wrong, for example with: timedatectl 
 
 PROBLEMS: Final[Messages] = {
     "answer_lost": Message(
-        "{receiver} received the request, but its answer was lost: {problem}",
-        cause="The connection closed before the answer arrived, so it is not known if the change was made.",
+        "{receiver} received the request, but its response was lost: {problem}",
+        cause="The connection closed before the response arrived, so it is not known if the change was made.",
         remedy="check whether the change was made; if not, send the request again",
     ),
     "body_not_json": Message(
@@ -82,8 +82,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_id_time": Message(
         "the time in the change id {id} differs by more than {limit_s} s from the clock of the node",
-        cause="The id of a change contains its time, by which the history is sorted. The answer to GET /v1/me has the "
-        "time of the node.",
+        cause="The id of a change contains its time, by which the history is sorted. The response to GET /v1/me has "
+        "the time of the node.",
         remedy="send the request with a new change_id",
     ),
     "change_not_finished": Message(
@@ -132,7 +132,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "forwarding_without_certificate": Message(
         "this node has no certificate, so it cannot forward the request to {node!n}",
-        cause="Only the other node can execute the request, and it answers only to certificates of the cluster.",
+        cause="Only the other node can execute the request, and it responds only to certificates of the cluster.",
         remedy="run the command on {node!n} itself",
     ),
     "group_cannot_leave": Message(
@@ -184,14 +184,14 @@ PROBLEMS: Final[Messages] = {
         remedy="check if the change was made before you try again, and report the error with the log of the daemon",
     ),
     "join_answer_lost": Message(
-        "{host} received the request, but its answer was lost",
+        "{host} received the request, but its response was lost",
         cause="The cluster may have added this machine already. If the machine asks again with the same token, "
-        "it gets the same answer.",
+        "it gets the same response.",
         remedy="run the same command again on this machine",
     ),
     "limit_invalid": Message(
         "limit={limit} is not valid",
-        cause="The limit is the largest number of objects in the answer.",
+        cause="The limit is the largest number of objects in the response.",
         remedy="set limit to a whole number from 1 to {most}",
     ),
     "month_form": Message(
@@ -210,7 +210,7 @@ PROBLEMS: Final[Messages] = {
         remedy="open the overview",
     ),
     "service_silent": Message(
-        "the daemon of this node does not answer: {problem}",
+        "the daemon of this node does not respond: {problem}",
         cause="The console gets everything from the daemon of its node. The daemon is starting, or it has stopped.",
         remedy="try again in a few seconds, or open the console of another node",
     ),
@@ -222,7 +222,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "clock_outside_certificate": Message(
         "the clock of this machine shows {now}, but the certificates of the cluster are valid from {begin} to {end}",
-        cause="A node has answered. This machine cannot trust its certificate, because one of the two clocks is wrong.",
+        cause="A node has responded. This machine cannot trust its certificate, because one of the two clocks is "
+        "wrong.",
         remedy=_SET_CLOCK,
     ),
     "clock_differs": Message(
@@ -237,19 +238,19 @@ PROBLEMS: Final[Messages] = {
         "new certificate: quorate user certificate NAME --role ROLE",
     ),
     "no_connection": Message(
-        "no answer from {endpoints}: {problem}",
+        "no response from {endpoints}: {problem}",
         cause="The client tried these endpoints one after the other. Nothing was changed.",
         remedy="check on these nodes that they run (quorate node state), and that no firewall blocks the port",
     ),
     "service_not_answering": Message(
-        "the daemon of this node does not answer ({problem}); the other nodes may still work",
+        "the daemon of this node does not respond ({problem}); the other nodes may still work",
         cause="The node is stopped, or its daemon has exited or hangs. Other nodes accept a command from this machine "
         "only with a context and --endpoint. Nothing was changed.",
         remedy="run the command on another node. To see if this node runs: quorate node state. To start it: systemctl "
         "start quorate. If it runs, it restarts its daemon by itself; its log says why: journalctl -u quorate",
     ),
     "server_key_unknown": Message(
-        "{endpoint} answers, but the context does not know the key of this machine",
+        "{endpoint} responds, but the context does not know the key of this machine",
         cause="A context knows the nodes that the cluster had when the context was last used. The context of the user "
         "who created the cluster knows only the first node. A program that connects to a node learns the keys of all "
         "nodes.",
@@ -258,11 +259,11 @@ PROBLEMS: Final[Messages] = {
     ),
     "no_credentials": Message(
         "there is no context with a certificate for {endpoint}",
-        cause="A node answers only to a client with a certificate of the cluster.",
+        cause="A node responds only to a client with a certificate of the cluster.",
         remedy="copy a context with a certificate into {folder}",
     ),
     "no_node_answers": Message(
-        "no node answers: {problems}",
+        "no node responds: {problems}",
         cause="The token contains the addresses that the nodes had when the token was created.",
         remedy="check that a node of the cluster runs, and that this machine can reach it",
     ),
@@ -280,7 +281,7 @@ PROBLEMS: Final[Messages] = {
     "node_unreachable": Message(
         "{node!n} cannot be reached, and only this node can execute the request (addresses: {addresses})",
         cause="The node that got the request tried each address of the other node. Nothing was changed.",
-        remedy="run the command on {node!n} itself, or find out why the node does not answer",
+        remedy="run the command on {node!n} itself, or find out why the node does not respond",
     ),
     "parameter_not_flag": Message(
         "{parameter}={value} is not true or false",
@@ -376,8 +377,8 @@ PROBLEMS: Final[Messages] = {
         remedy="choose a context with the variable QUORATE_PROFILE: {known}",
     ),
     "text_too_long": Message(
-        "the answer is too long to be sent as text",
-        cause="The daemon refuses to write very long answers as text. Meanwhile it could not do the work that keeps "
+        "the response is too long to be sent as text",
+        cause="The daemon refuses to write very long responses as text. Meanwhile it could not do the work that keeps "
         "the node in the cluster.",
         remedy="ask for JSON (Accept: application/json), or use the quorate command",
         status=406,
@@ -396,16 +397,16 @@ PROBLEMS: Final[Messages] = {
     "token_outdated": Message(
         "the token is for another cluster, or the keys of the cluster have been replaced since the token "
         "was created: {problems}",
-        cause="No certificate of the node that answered fits the token, so this machine does not trust the node.",
+        cause="No certificate of the node that responded fits the token, so this machine does not trust the node.",
         remedy="create a new token on a node of the cluster: {command}",
     ),
     "unexpected_answer": Message(
-        "unexpected answer, status {status}: {problem}",
-        cause="The client does not understand the answer. Perhaps another program answers at this address.",
+        "unexpected response, status {status}: {problem}",
+        cause="The client does not understand the response. Perhaps another program responds at this address.",
         remedy="check that client and node have the same version",
     ),
     "view_without_text": Message(
-        "the API cannot send this answer as text",
+        "the API cannot send this response as text",
         cause="The API formats only some responses as text. The quorate command formats the others itself.",
         remedy="ask for JSON (Accept: application/json), or use the quorate command",
         status=406,

@@ -158,8 +158,9 @@ PROBLEMS: Final[Messages] = {
         "that node: --preferred NODE for a new group, quorate group move for an existing one",
     ),
     "may_run_already": Message(
-        "the resource may be running already: there was no answer from {nodes}",
-        cause="A virtual machine that runs twice can destroy its disks. A busy node can need too long for its answer.",
+        "the resource may be running already: there was no response from {nodes}",
+        cause="A virtual machine that runs twice can destroy its disks. A busy node can need too long for its "
+        "response.",
         remedy="try again",
     ),
     "node_check_failed": Message(
@@ -173,13 +174,13 @@ PROBLEMS: Final[Messages] = {
     "node_check_late": Message(
         "{node!n} did not find out in time if it could run a resource of the type {type}",
         cause="The resource type checks what the resource needs on the node. The node may be busy, or a disk or a "
-        "server does not answer.",
+        "server does not respond.",
         remedy="try again later",
     ),
     "nodes_not_checked": Message(
         "these nodes were not checked, because they took too long: {nodes}",
         cause="Before a resource is created, the possible owners that are up are asked if they could run it. When "
-        "the first node has answered, the command waits only one more second for the others. A busy node "
+        "the first node has responded, the command waits only one more second for the others. A busy node "
         "can need longer, although it is healthy.",
         remedy="nothing to do now; if a node lacks something, the resource says so when it starts there",
     ),
@@ -394,7 +395,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "type_not_installed": Message(
         "resource {resource} has the type {type}, which is not installed on this node",
-        cause="The node that answers the request cannot check the resource without its type.",
+        cause="The node that handles the request cannot check the resource without its type.",
         remedy="install the resource type on every node that can run the resource",
     ),
     "unit_on_absent_nodes": Message(

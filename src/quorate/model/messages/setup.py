@@ -26,7 +26,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "certificate_mismatch": Message(
         "the cluster signed a different key, not the key of this machine",
-        cause="The certificate in the answer of the cluster does not fit the request, so this machine rejects it.",
+        cause="The certificate in the response of the cluster does not fit the request, so this machine rejects it.",
         remedy="report this fault to the developers of Quorate; nothing was changed",
     ),
     "certificate_not_renewed": Message(

@@ -16,26 +16,27 @@ _HEARTBEATS_VITAL: Final = (
 
 PROBLEMS: Final[Messages] = {
     "database_silent": Message(
-        "the cluster database has not answered this node for {age} s, so everything that the node shows is outdated",
+        "the cluster database has not responded to this node for {age} s, so everything that the node shows is "
+        "outdated",
         cause="The cluster database has no majority, or this node does not reach it. The groups of the node "
         "keep running, because the node still has its lease.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_silent_and_lease_over": Message(
-        "the cluster database has not answered this node for {age} s, so everything that the node shows is "
+        "the cluster database has not responded to this node for {age} s, so everything that the node shows is "
         "outdated. The lease of the node has expired: the node runs no resources until the cluster database "
-        "answers again",
+        "responds again",
         cause="Without a lease, the node cannot know if other nodes have already taken its groups.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_unread": Message(
-        "the cluster database has not answered this node since its start {age} s ago, so the node has no data yet",
+        "the cluster database has not responded to this node since its start {age} s ago, so the node has no data yet",
         cause="The cluster database has no majority, or this node does not reach it.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_unread_and_no_lease": Message(
-        "the cluster database has not answered this node since its start {age} s ago, so the node has no data "
-        "yet. The node has no lease: it runs no resources until the cluster database answers",
+        "the cluster database has not responded to this node since its start {age} s ago, so the node has no data "
+        "yet. The node has no lease: it runs no resources until the cluster database responds",
         cause="The cluster database has no majority, or this node does not reach it.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
@@ -238,7 +239,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "joining_node_not_heard": Message(
         "{node!n} cannot be admitted: its heartbeats do not reach {coordinator!n}",
-        cause="The node certainly runs, because its etcd member answers. The coordinator admits only "
+        cause="The node certainly runs, because its etcd member responds. The coordinator admits only "
         "a node whose heartbeats it receives.",
         remedy="open UDP port {port} on {node!n} and {coordinator!n}, and in every firewall between the two nodes",
     ),

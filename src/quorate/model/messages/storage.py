@@ -147,7 +147,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "quorum_storage_blocks": Message(
         "this node cannot use the quorum storage: {why}",
-        cause="The cluster database does not answer, and the vote of the quorum resource may be what it lacks.",
+        cause="The cluster database does not respond, and the vote of the quorum resource may be what it lacks.",
         remedy="{steps:check that this node can reach the storage}",
     ),
     "quorum_storage_claim_moves": Message(
@@ -239,7 +239,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "witness_store_unusable": Message(
         "this node cannot use the object store: {problem}",
-        cause="The object store does not answer, or the bucket or container does not exist.",
+        cause="The object store does not respond, or the bucket or container does not exist.",
         remedy="check that the bucket or container exists, and that this node can reach the endpoint of the "
         "object store",
     ),

@@ -9,7 +9,7 @@ from quorate.model.messages.message import Message, Messages
 PROBLEMS: Final[Messages] = {
     "validation_address_twice": Message(
         "another machine also uses the address {address} of {machine}: {hardware}",
-        cause="A machine on the same network has answered for this address. Packets to the address reach one of the "
+        cause="A machine on the same network has responded for this address. Packets to the address reach one of the "
         "two machines by chance. The message shows the hardware address of the other machine.",
         remedy="find the other machine by its hardware address, and give one of the two machines another address. To "
         "remove the address here: ip address del {address}/PREFIX dev {interface}",
@@ -81,7 +81,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "validation_machine_silent": Message(
         "{machine} cannot be validated: {problem}",
-        cause="The command did not get an answer from `quorate validate` on this machine.",
+        cause="The command did not get a response from `quorate validate` on this machine.",
         remedy="{step}. This must work without a question: ssh {login!q} quorate --version",
     ),
     "validation_name_is_loopback": Message(
@@ -119,12 +119,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "validation_not_on_a_node": Message(
         "this machine has no heartbeat key of a cluster: {problem}",
-        cause="The nodes answer test packets of new machines only if a node has signed them with this key, which only "
-        "root can read.",
+        cause="The nodes respond to test packets of new machines only if a node has signed them with this key, which "
+        "only root can read.",
         remedy="run the command on a node of the cluster, as root: sudo quorate validate --join HOST",
     ),
     "validation_node_silent": Message(
-        "{node!n} has not answered, so its machine is not checked",
+        "{node!n} has not responded, so its machine is not checked",
         cause="The node is down, is busy, or has a release without this question.",
         remedy="`quorate node show {node!q}` shows the state and the release of the node. When it is up, run the "
         "same command again",
@@ -177,8 +177,8 @@ PROBLEMS: Final[Messages] = {
         "connect the disk again",
     ),
     "validation_round_trip_long": Message(
-        "an answer between {sender} and {receiver} takes {time_ms} ms over network {network}; more than {limit_ms} ms "
-        "is too long for the profile `default`",
+        "a round trip between {sender} and {receiver} takes {time_ms} ms over network {network}; more than {limit_ms} "
+        "ms is too long for the profile `default`",
         cause="The profile of a cluster says how often the etcd members exchange messages.",
         remedy="create the cluster with --profile wide, or connect the machines by a faster network",
     ),

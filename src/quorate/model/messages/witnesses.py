@@ -46,7 +46,7 @@ PROBLEMS: Final[Messages] = {
         remedy="use another path for the light witness",
     ),
     "light_witness_silent": Message(
-        "the light witness at {path} does not answer: {problem}",
+        "the light witness at {path} does not respond: {problem}",
         cause="Before quorum is forced, the light witness must name this node, so that a lost node cannot start alone.",
         remedy="check that this node can reach the light witness; or declare the light witness lost, too: "
         "--without quorum",
@@ -58,7 +58,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "light_witness_waits": Message(
         "this node does not continue alone: {reason}",
-        cause="The other node does not answer. Only one of the two nodes may continue, and it is not certain that "
+        cause="The other node does not respond. Only one of the two nodes may continue, and it is not certain that "
         "this node may.",
         remedy="start the other node, or check that this node can reach the light witness",
     ),
@@ -105,7 +105,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "voters_not_reported": Message(
         "the etcd member of {node!n} did not report its voters within {limit_s} s",
-        cause="The etcd member of this node was started to force quorum, but it did not answer in time.",
+        cause="The etcd member of this node was started to force quorum, but it did not respond in time.",
         remedy="nothing was changed; run the command again",
     ),
     "witness_already": Message(
@@ -114,7 +114,7 @@ PROBLEMS: Final[Messages] = {
         remedy="leave the cluster first: quorate witness leave {cluster_id}",
     ),
     "witness_answer_invalid": Message(
-        "the answer of cluster {cluster} is not valid; nothing was changed",
+        "the response of cluster {cluster} is not valid; nothing was changed",
         cause="The id, the name or the profile of the cluster has an unknown form.",
         remedy="check that both machines have the same release of Quorate, and that the token is from your cluster",
     ),
@@ -143,7 +143,7 @@ PROBLEMS: Final[Messages] = {
         remedy="run quorate witness leave {cluster_id} --force, then join again with a new token",
     ),
     "witness_unreachable": Message(
-        "no witness host of this cluster answers at {address}: {problem}",
+        "no witness host of this cluster responds at {address}: {problem}",
         cause="The witness host is tested from this node before it is configured.",
         remedy="on the witness host: quorate witness join - --address ..., then quorate witness serve",
     ),
@@ -154,7 +154,7 @@ PROBLEMS: Final[Messages] = {
         remedy="check on a node that the cluster does not count this vote (quorate quorum show), then add --force",
     ),
     "witness_vote_unknown": Message(
-        "it is not known if cluster {cluster} still counts the vote of this witness host: no answer from {nodes}",
+        "it is not known if cluster {cluster} still counts the vote of this witness host: no response from {nodes}",
         cause="A witness host leaves a cluster only if a majority of the nodes confirms that the witness host "
         "has no vote.",
         remedy="check that the nodes of the cluster run, and that quorate witness serve runs here. Then try "

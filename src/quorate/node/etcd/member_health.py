@@ -282,7 +282,7 @@ class MemberHealthTask:
         ]
         if fails:
             log.warning(
-                "database member", detail=f"this node's etcd member does not work: {detail or 'it does not answer'}"
+                "database member", detail=f"this node's etcd member does not work: {detail or 'it does not respond'}"
             )
         await self._store.commit(guards, [Put(key, encode(fact))])
 

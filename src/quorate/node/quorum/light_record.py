@@ -70,7 +70,7 @@ class LightAccess:
         try:
             self.record = await self._witness.read()
         except WitnessLost as lost:
-            self.reached, self.problem = False, f"the light witness does not answer: {lost}"
+            self.reached, self.problem = False, f"the light witness does not respond: {lost}"
             return
         foreign = self.record is not None and self.record.cluster != self._context.identity.cluster_id
         self.reached, self.problem = (
@@ -127,7 +127,7 @@ class LightAccess:
         Return "" if the record is closed. A closed record lets no node go on alone.
         """
         if not self.reached:
-            return "the light witness does not answer, and its record may still be open"
+            return "the light witness does not respond, and its record may still be open"
         if self.record is None:
             return "the record of the light witness is missing" if self.note_file.note.seen else ""
         return "" if self.record.holder == CLOSED else "the record of the light witness is not closed yet"

@@ -182,7 +182,7 @@ class LightWitnessTask:
         now = boot_time_s()
         self._has_no_leader = pair is None or not pair.leads
         if pair is None:
-            self._set_reason("this node's etcd member does not answer")
+            self._set_reason("this node's etcd member does not respond")
             await self._report("")
             return CHECK_OFTEN_S if self._context.own_spec().votes else CHECK_INTERVAL_S
         self._led_at = max(self._led_at, now) if pair.leads else self._led_at

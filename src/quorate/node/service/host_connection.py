@@ -284,7 +284,7 @@ class HostConnection:
             waiting = self._searches.pop(request)
         if waiting.done() and (waiting.result().problem or waiting.result().body is not None):
             return waiting.result()
-        return channel.ControlAnswer(request, problem="the resource is busy, or its host does not answer")
+        return channel.ControlAnswer(request, problem="the resource is busy, or its host does not respond")
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
         if unknown := newer_properties(spec.type, spec.properties, self._release):  # it would refuse all changes

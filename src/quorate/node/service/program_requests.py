@@ -58,7 +58,7 @@ class ProgramRequests:
             with belonging_to(self._threads):
                 return await self._answer(host, message)
         except (StoreError, Damaged, TimeoutError) as problem:
-            return refusal(503, error("program_database_silent", problem=str(problem) or "it does not answer in time"))
+            return refusal(503, error("program_database_silent", problem=str(problem) or "it does not respond in time"))
         except Exception as fault:  # noqa: BLE001 - a request of a program must not end the service
             log.warning("program request", detail=f"{message.request.method} {message.request.path}: {fault!r}")
             return refusal(500, error("program_database_silent", problem=repr(fault)))

@@ -76,7 +76,7 @@ class Replication:
             await asyncio.sleep(FOREIGN_PAUSE_S)
             return
         if self._is_replaced(snapshot):
-            raise StoreUnavailable("the member that answered has the data from before a forced quorum")
+            raise StoreUnavailable("the member that responded has the data from before a forced quorum")
         formed = self._context.file_paths.cluster_formed
         if not formed.exists():  # from now on, a missing data folder is a loss of data
             await in_thread(write_file, formed, self._context.identity.cluster_id.encode())

@@ -52,7 +52,7 @@ class CheckTargets:
             async with asyncio.timeout(self._limit_s):
                 return await self._try(text)
         except (TimeoutError, DiskNotResponding):
-            return f"no answer within {amount_text(self._spec.timeout_ms, 'ms')}"
+            return f"no response within {amount_text(self._spec.timeout_ms, 'ms')}"
         except Exception as cause:  # noqa: BLE001 - otherwise the last result would stay for ever
             return failure_reason(cause)
 

@@ -97,7 +97,7 @@ class LocalAlertTask:
     def _trouble(self) -> str:
         """Return why ordinary alerts do not work, as words after the node's name; empty if they work."""
         if not self._context.replica_updated_at or self._context.replica_age_s() >= SILENT_S:
-            return "has had no answer from the cluster database"
+            return "has had no response from the cluster database"
         if self._cannot_record():
             return "has been unable to record alerts"
         return "" if has_coordinator(self._context.report) else "has had no coordinator"

@@ -44,9 +44,9 @@ class Conversation:
                     raise Silent(await self._last_error())
                 return decode(line, kind, "answer")
         except TimeoutError:
-            raise Silent(f"no answer within {LIMIT_S:.0f} s") from None
+            raise Silent(f"no response within {LIMIT_S:.0f} s") from None
         except (Damaged, ValueError) as problem:
-            raise Silent(f"its answer cannot be read: {problem}") from problem
+            raise Silent(f"its response cannot be read: {problem}") from problem
         except OSError as problem:
             raise Silent(str(problem)) from problem
 
@@ -78,7 +78,7 @@ class Conversation:
         while errors is not None and (more := await errors.read(LINE_LIMIT_BYTES)):
             printed = (printed + more)[-LINE_LIMIT_BYTES:]
         words = printed.decode(errors="replace").split()
-        return " ".join(words)[-ERROR_LENGTH:] or "it exited without an answer"
+        return " ".join(words)[-ERROR_LENGTH:] or "it exited without a response"
 
 
 async def run_command(words: Sequence[str]) -> Conversation:

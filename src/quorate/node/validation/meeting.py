@@ -100,7 +100,7 @@ async def connect(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.Strea
             async with asyncio.timeout(CONNECT_LIMIT_S):
                 reader, writer = await asyncio.open_connection(host, port, ssl=context, limit=LINE_LIMIT_BYTES)
         except (OSError, TimeoutError) as problem:
-            why.append(f"{host}: {os.strerror(problem.errno) if problem.errno else 'no answer'}")
+            why.append(f"{host}: {os.strerror(problem.errno) if problem.errno else 'no response'}")
             continue
         shown = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
         if shown is not None and hashlib.sha256(shown).digest() == token.fingerprint:
@@ -110,6 +110,6 @@ async def connect(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.Strea
                 return reader, writer
             why.append(f"{host}: it has refused this machine, or was interrupted")
         else:
-            why.append(f"{host}: another machine answers")
+            why.append(f"{host}: another machine responds")
         writer.close()
     raise Refused([error("validation_nobody_waits", problems="; ".join(why))])

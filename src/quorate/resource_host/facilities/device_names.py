@@ -43,7 +43,7 @@ async def _devices_with(tag: str) -> list[str]:
     command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
     ended = await ChildProgram(command, limit_s=SEARCH_LIMIT_S).run()
     if ended.status is None:
-        words = "a disk of this node does not answer the search. A name below /dev/disk/by-id needs no search"
+        words = "a disk of this node does not respond to the search. A name below /dev/disk/by-id needs no search"
         raise OSError(errno.EIO, words)
     if ended.status not in {0, _NOT_FOUND}:
         raise OSError(errno.EIO, f"blkid {ended.words}")

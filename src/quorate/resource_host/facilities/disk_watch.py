@@ -52,7 +52,7 @@ class DiskWatch:
                     waited_s += interval_s  # a pause of this process counts only once
                 former = writes
                 if waited_s >= self._timeout_s and not self.hang and not self._outages.excuses(boot_time_s()):
-                    self.hang = f"the disk {self._path} hangs: it has not answered for {self._timeout_s:g} s"
+                    self.hang = f"the disk {self._path} hangs: it has not responded for {self._timeout_s:g} s"
                     self._on_hang(self.hang)
         finally:
             read.cancel()

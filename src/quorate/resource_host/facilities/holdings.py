@@ -87,7 +87,7 @@ class HoldingsClient:
             return await _wait_for(answer)
         except (OSError, TimeoutError) as problem:
             self.close()
-            raise HoldRefused(f"the sentinel does not answer: {str(problem) or 'timeout'}") from problem
+            raise HoldRefused(f"the sentinel does not respond: {str(problem) or 'timeout'}") from problem
         finally:
             self._waiting.pop(request.request_id, None)
 

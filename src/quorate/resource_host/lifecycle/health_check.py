@@ -100,7 +100,7 @@ async def try_health_check(spec: Open, processes: Processes) -> str:
         async with asyncio.timeout(spec.health_check_timeout_ms / 1000):
             await _check(spec, processes)
     except TimeoutError:
-        return f"no answer within {spec.health_check_timeout_ms} ms"
+        return f"no response within {spec.health_check_timeout_ms} ms"
     except HealthCheckFailed as failed:
         return readable(str(failed))
     except Exception as cause:  # noqa: BLE001 - otherwise an unexpected error would end the checks unnoticed

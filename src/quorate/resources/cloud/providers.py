@@ -73,14 +73,14 @@ class Provider(ABC):
             with contextlib.closing(DirectHttpClient(None)) as client:
                 answer = client.send(request)
             if answer.status != 200:
-                raise CloudError(f"the metadata service answers {url} with status {answer.status}")
+                raise CloudError(f"the metadata service responds to {url} with status {answer.status}")
             return answer.content.decode().strip()
 
         try:
             return await in_thread(send)
         except (NoAnswer, ValueError) as problem:
             raise CloudError(
-                f"the metadata service at {self._settings.metadata_url} does not answer: {problem}"
+                f"the metadata service at {self._settings.metadata_url} does not respond: {problem}"
             ) from problem
 
     async def _output(self, words: Sequence[str], environment: Mapping[str, str]) -> str:
@@ -98,7 +98,7 @@ class Provider(ABC):
         for start in re.finditer(r"^[\[{]", output, re.MULTILINE):
             with contextlib.suppress(ValueError, msgspec.ValidationError):
                 return msgspec.convert(json.JSONDecoder().raw_decode(output, start.start())[0], kind)
-        raise CloudError(f"the answer of {self.program} cannot be read: {output.strip()}")
+        raise CloudError(f"the response of {self.program} cannot be read: {output.strip()}")
 
 
 class _Aws(Provider):
@@ -128,7 +128,7 @@ class _Aws(Provider):
         try:
             return any(self._address in ip_network(network) for network in networks.split())
         except ValueError as problem:
-            raise CloudError(f"the answer of the metadata service cannot be read: {problem}") from problem
+            raise CloudError(f"the response of the metadata service cannot be read: {problem}") from problem
 
     async def _ec2(self, *words: str) -> str:
         endpoint = ("--endpoint-url", self._settings.endpoint) if self._settings.endpoint else ()

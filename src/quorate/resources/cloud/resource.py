@@ -60,7 +60,7 @@ class CloudAddress(ResourceType):
             async with asyncio.timeout(CHECK_LIMIT_S):
                 await provider.identify()
         except (CloudError, TimeoutError) as problem:
-            reason = str(problem) or f"the metadata service at {settings.metadata_url} does not answer"
+            reason = str(problem) or f"the metadata service at {settings.metadata_url} does not respond"
         return (
             NodeCheck(
                 code="program_installed",

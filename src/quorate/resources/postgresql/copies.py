@@ -107,7 +107,7 @@ class Copies:
                     for statement in statements:
                         rows += await session.ask(statement)
         except TimeoutError:
-            raise QueryFailed(f"no answer within {limit_s:g} s") from None
+            raise QueryFailed(f"no response within {limit_s:g} s") from None
         return rows
 
     async def _log_in(self, primary: Replica, settings: Settings) -> Session:
@@ -134,7 +134,7 @@ class Copies:
         try:
             tablespaces = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
         except QueryFailed as problem:
-            raise ResourceFailed(f"the primary does not answer: {problem}") from problem
+            raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         await self._folders.replaceable(self._server.settings, tablespaces)
         return tablespaces
 
@@ -169,7 +169,7 @@ class Copies:
                 # pg_rewind finds a new generation only after the first checkpoint of the primary.
                 await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
             except QueryFailed as problem:
-                raise ResourceFailed(f"the primary does not answer: {problem}") from problem
+                raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         assert self._logins.accepted is not None
         source = connection(primary, self._logins.accepted, self._server.settings, str(self._folders.run))
         folders = await self._folders.begin_copy(self._server.settings, tablespaces)

@@ -386,7 +386,7 @@ class Postgresql(ReplicatedType):
             and not self._changes.problem
             and (self._changes.pending or wanted != self._server.settings)
         ):
-            return "it does not answer, and its properties have changed"
+            return "it does not respond, and its properties have changed"
         if self._sealed_at is None and await self._server.needs_higher_limits():
             return "its WAL needs higher limits, such as max_connections"
         with contextlib.suppress(QueryFailed):
@@ -488,7 +488,7 @@ class Postgresql(ReplicatedType):
             raise ResourceFailed(f"the replication setting was not changed: {problem}") from problem
         state = await self._log.state()
         if state is None or state.on_disk is None:
-            raise ResourceFailed("PostgreSQL does not answer any more")
+            raise ResourceFailed("PostgreSQL does not respond any more")
         return ReplicaPosition(state.data, (state.generation, state.on_disk))
 
     @override
@@ -499,7 +499,7 @@ class Postgresql(ReplicatedType):
             followers = await self._members.followers()
             weak = ", ".join(words for (words,) in await self._server.query(statements.WEAK_COMMITS))
         except QueryFailed as problem:
-            raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
+            raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         self._disk_check.step()
         await self._backups.step()
         problems = [weak and f"a failover can lose acknowledged commits, because {weak}"]
@@ -605,7 +605,7 @@ class Postgresql(ReplicatedType):
         try:
             counted = await self._server.query(statements.COUNTED_REPLICAS)
         except QueryFailed as problem:
-            raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
+            raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         self._disk_check.react(has_successor=bool(counted))
         if await self._disk.check():
             self._disk.react(has_successor=bool(counted))

@@ -263,7 +263,7 @@ class Server:
                 for statement in statements:
                     rows += await session.ask(statement)
         except TimeoutError:
-            raise QueryFailed(f"no answer within {limit_s:g} s") from None
+            raise QueryFailed(f"no response within {limit_s:g} s") from None
         return rows
 
     async def accepts_clients(self, limit_s: float) -> bool:

@@ -301,7 +301,7 @@ class Redis(ReplicatedType):
         """Return the state after a mark was written. A client may have replaced the mark already."""
         state = await self._server.state()
         if state is None:
-            raise ResourceFailed("Redis does not answer any more")
+            raise ResourceFailed("Redis does not respond any more")
         self._marked = replace(state, data=written.data, generation=written.generation, mark=written.mark)
         return self._marked
 
@@ -333,7 +333,7 @@ class Redis(ReplicatedType):
         """Return the present position. Redis acknowledges changes alone, whatever the setting is."""
         position = await self.position()
         if position is None:
-            raise ResourceFailed("Redis does not answer")
+            raise ResourceFailed("Redis does not respond")
         return position
 
     @override
@@ -341,7 +341,7 @@ class Redis(ReplicatedType):
         """Return the replicas that follow this primary."""
         state, marked = await self._server.state(), self._marked
         if state is None:
-            raise ResourceFailed("Redis does not answer")
+            raise ResourceFailed("Redis does not respond")
         # A replica that lacks the newest mark has confirmed less than the primary had sent when it wrote this mark.
         return {
             node: (marked.generation, marked.mark - (offset < marked.offset), offset)
@@ -406,4 +406,4 @@ def _as_failure() -> Iterator[None]:
     try:
         yield
     except NoAnswer as problem:
-        raise ResourceFailed(f"Redis does not answer as expected: {problem}") from problem
+        raise ResourceFailed(f"Redis does not respond as expected: {problem}") from problem

@@ -52,7 +52,7 @@ def _order(command: int, context: bytes, settings: bytes) -> None:
         parts = nested(_CONTEXT, context) + nested(_SETTINGS, settings)
         (code,) = struct.unpack_from("=i", _ask(kernel, family, command, struct.pack("=iI", -1, 0) + parts), 4)
     if code not in _SUCCESSES:
-        raise OSError(errno.EINVAL, f"DRBD answers with code {code}; see dmesg")
+        raise OSError(errno.EINVAL, f"DRBD responds with code {code}; see dmesg")
 
 
 def _ask(kernel: socket.socket, family: int, command: int, body: bytes) -> bytes:

@@ -209,7 +209,7 @@ class FileSystem(ResourceType):
         if problem := await self._problem():
             raise ResourceFailed(problem)
         if not await self.context.mounts.answers(self._device, settings.mount_point):
-            raise ResourceFailed(f"the server of {settings.device} does not answer")
+            raise ResourceFailed(f"the server of {settings.device} does not respond")
         return True
 
     async def _problem(self) -> str:

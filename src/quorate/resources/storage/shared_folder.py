@@ -159,7 +159,7 @@ class SharedFolder(SandboxedService):
             raise ResourceFailed(f"the server {fault}")
         problem = await self._ask()
         if problem and self._can_be_reached():  # the address can be removed at any time
-            raise ResourceFailed(f"the server does not answer: {problem}")
+            raise ResourceFailed(f"the server does not respond: {problem}")
         return True
 
     # ---------------------------------------------------------------- address and port
@@ -213,7 +213,7 @@ class SharedFolder(SandboxedService):
                 finally:
                     writer.close()
         except TimeoutError:
-            return f"no answer within {ANSWER_LIMIT_S:.0f} s"
+            return f"no response within {ANSWER_LIMIT_S:.0f} s"
         except OSError as problem:
             return str(problem)
 

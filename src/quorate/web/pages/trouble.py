@@ -56,7 +56,7 @@ def shown_log(clock: Clock, resource: ResourceView, found: ResourceLog | None) -
         return ShownLog(resource.name, link, (), "The nodes have not sent the log in time.")
     times = (dt.datetime.fromtimestamp(line.at_us / 1e6, dt.UTC).isoformat() for line in found.lines)
     lines = tuple((clock.when(at), line.node, line.text) for at, line in zip(times, found.lines, strict=True))
-    note = f"No answer from {listed(found.silent)}." if found.silent else "" if lines else "It has written nothing."
+    note = f"No response from {listed(found.silent)}." if found.silent else "" if lines else "It has written nothing."
     return ShownLog(resource.name, link, lines, note)
 
 

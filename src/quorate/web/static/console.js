@@ -342,7 +342,7 @@ document.addEventListener("submit", async event => {
       await ask("/static/icon.svg", { cache: "no-store" });
       break;
     } catch {
-      sayOld("The node does not answer. Your text is sent as soon as it does.");
+      sayOld("The node does not respond. Your text is sent as soon as it does.");
       await new Promise(done => setTimeout(done, PAUSE_MS));
     }
   }

@@ -186,7 +186,7 @@ class Backups:
         try:
             return (await self._server.query(statement, kind=OWN_SESSION))[0]
         except QueryFailed as problem:
-            raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
+            raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         finally:
             self._server.disconnect(OWN_SESSION)
 

@@ -162,7 +162,7 @@ class Repository:
         try:
             return zlib.decompressobj(31).decompress(base64.b64decode(end.output), MOST_BYTES).decode(errors="replace")
         except (ValueError, zlib.error) as problem:
-            raise ResourceFailed("the answer of pgBackRest is too long") from problem
+            raise ResourceFailed("the response of pgBackRest is too long") from problem
 
     async def shell(
         self, script: ShellScript, *arguments: str, limit_ms: int = SHORT_LIMIT_MS, has_network: bool = True
