@@ -75,7 +75,7 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServiceEnd]:
         ("is_alive returns nothing", "failed", "is_alive returned None, and not True or False"),
         ("is_alive raises_cancelled", "failed", "is_alive raised CancelledError()"),
         ("offline ends_python", "offline", "killed, because it did not stop: offline raised SystemExit"),
-        ("terminate ends_python", "offline", "killed"),
+        ("terminate ends_python", "offline", "killed, because it did not stop"),
     ],
 )
 def test_fault_in_a_type_has_a_defined_outcome_and_affects_no_other_resource(

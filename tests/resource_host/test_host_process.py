@@ -423,7 +423,7 @@ def test_resource_that_does_not_stop_is_killed_and_can_start_again(host: HostUnd
     service.send(Offline("r", 1))
     assert service.state(ReportedState.OFFLINE).detail.startswith("killed, because it did not stop")
     assert processes_with("QUORATE_RESOURCE=r\0") == []
-    assert any(isinstance(r, LogRecord) and "killed" in r.text for r in service.seen)
+    assert any(isinstance(r, LogRecord) and "it was killed" in r.text for r in service.seen)
     bring_online(service, open_misbehaving("WillNotEnd"), token=2)
 
 

@@ -82,7 +82,7 @@ class Troubles:
         match reason:
             case "the lease expired":
                 return served > timings.lease_s + ROOM_S
-            case "ordered by the service":
+            case "ordered by the daemon":
                 long = 2 * timings.declaration_wait_s + timings.suspicion_s
                 return served > long and self._timeline.now >= self._cut_until[node] and not leaves
             case _:
