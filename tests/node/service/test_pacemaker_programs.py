@@ -130,7 +130,7 @@ async def test_programs_without_a_counterpart_refuse_in_words(agent: Agent) -> N
     agent.path = agent.path.with_name("missing")
     exit_code, words = await agent.call("crm_attribute -n x -G")
     assert exit_code == 102
-    assert "the cluster does not answer" in words
+    assert "the cluster does not respond" in words
 
 
 @pytest.mark.root
