@@ -147,14 +147,14 @@ def test_request_that_cannot_be_repeated_is_reported_if_its_answer_was_lost(node
         nodes.call(nodes.first.drop_next_answer)
         with pytest.raises(OutcomeUnknown) as caught:
             cluster.ask(NewToken, "POST", "tokens", body=TokenRequest())
-        assert caught.value.problems[0].remedy == "look if the change was made; if not, send the request again"
+        assert caught.value.problems[0].remedy == "check whether the change was made; if not, send the request again"
 
 
 def test_lost_cluster_is_reported_when_the_patience_is_over(nodes: TwoNodes) -> None:
     with open_cluster("alpha", patience_s=0.1) as cluster:
         for proxy in nodes.proxies:
             nodes.call(proxy.cut)
-        with pytest.raises(NoConnection, match="no answer from"):
+        with pytest.raises(NoConnection, match="no response from"):
             cluster.groups()
         nodes.do(nodes.first.restore())
         assert owner(cluster) == "node1", "the cluster is there again, and the program goes on"

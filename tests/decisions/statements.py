@@ -314,7 +314,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     # nodes
     r"{N} is up": lambda t, n: t.is_up(n),
     r"^{N} is down": lambda t, n: not t.is_joining(n),
-    r"(?:{N} is down|has lost its node {N}|it has ended on node {N}|known about {N})": lambda t, *ns: (
+    r"(?:{N} is down|has lost its node {N}|it has stopped on node {N}|known about {N})": lambda t, *ns: (
         not t.is_up("".join(ns))
     ),
     r"{N} was down": lambda t, n: t.times("lost", n) or t.times("shut down", n),
@@ -333,7 +333,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"the group will start on {N}": lambda t, n: t.are_best([n]),
     r"{N} does not reach the light witness": lambda t, n: t.times("misses the witness", n),
     r"{N} (?:has no lease|is suspended|knows)": lambda t, n: t.times("cut off", n),
-    r"no fence device can switch off {Ns}": lambda t, ns: set(each(ns)) == set(t.nodes()),
+    r"no fence device can power off {Ns}": lambda t, ns: set(each(ns)) == set(t.nodes()),
     r"(\d+) of (\d+) nodes? up": lambda t, up, of: (int(up), int(of)) == (sum(map(t.is_up, t.nodes())), len(t.nodes())),
     r"(\d+) of (\d+) groups? online": lambda t, online, of: (
         (int(online), int(of)) == (sum(map(t.is_served, t.view.groups)), len(t.view.groups))
@@ -343,7 +343,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"(?:^  coordinator +|ms old, from ){N}": lambda t, n: n == min(filter(t.is_up, t.nodes()), key=t.number),
     # replicas
     r"the replica of resource \S+ on (?:node )?{N} has a problem": lambda t, n: t.times("replica fails", n),
-    r"the replica of resource \S+ on {N} is not complete|^  {N}  +incomplete$": lambda t, *ns: (
+    r"the replica of resource \S+ on {N} is not in sync|^  {N}  +incomplete$": lambda t, *ns: (
         not t.times("copied", "".join(ns))
     ),
     r"take over group {G} yet, because {Ns} must first catch up with the primary": lambda t, g, ns: (

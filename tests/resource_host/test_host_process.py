@@ -140,7 +140,7 @@ def test_program_that_ends_is_reported_as_failed_with_the_cause(host: HostUnderT
 
 
 @pytest.mark.root
-@pytest.mark.parametrize("kind", ["a pipe", "a symbolic link", "a folder"])
+@pytest.mark.parametrize("kind", ["a pipe", "a symbolic link", "a directory"])
 def test_unusable_pid_file_makes_only_its_own_resource_fail(host: HostUnderTest, folders: Folders, kind: str) -> None:
     path = folders.users / "pid"
     if kind == "a pipe":
@@ -371,7 +371,7 @@ def test_program_does_not_start_if_the_sentinel_does_not_answer(tmp_path: Path) 
     with HostUnderTest(tmp_path, "--holdings", str(tmp_path / "nobody.sock")) as host:
         service = host.connect()
         service.send(open_program("sleep 86400"), Online("r", 1))
-        assert "does not answer" in service.state(ReportedState.CANNOT_HERE).detail
+        assert "does not respond" in service.state(ReportedState.CANNOT_HERE).detail
 
 
 @pytest.mark.root
@@ -421,9 +421,9 @@ def test_resource_that_does_not_stop_is_killed_and_can_start_again(host: HostUnd
     service = host.connect()
     bring_online(service, open_misbehaving("WillNotEnd"))
     service.send(Offline("r", 1))
-    assert service.state(ReportedState.OFFLINE).detail.startswith("ended by force, because it did not stop")
+    assert service.state(ReportedState.OFFLINE).detail.startswith("killed, because it did not stop")
     assert processes_with("QUORATE_RESOURCE=r\0") == []
-    assert any(isinstance(r, LogRecord) and "ended by force" in r.text for r in service.seen)
+    assert any(isinstance(r, LogRecord) and "it was killed" in r.text for r in service.seen)
     bring_online(service, open_misbehaving("WillNotEnd"), token=2)
 
 

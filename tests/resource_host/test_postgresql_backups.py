@@ -91,7 +91,7 @@ async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archiv
     await stop_archiver(1, f"cd {repository}/archive/main/*/0000000100000000 && touch {unfinished}; false")
     await write(1, 1, ends_file=True)
     await write(1, 2)
-    await problem_with(replicas[1], "the archive does not take the log")
+    await problem_with(replicas[1], "the archive does not take the WAL")
     await replicas[1].terminate()
     await replicas.sealed_positions(2)
     await replicas.promote(2, 3)
@@ -169,7 +169,7 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
             await asyncio.sleep(0.005)
     assert "the archive ends before the target; its last commit is from" in await problem(time_s=times[-1] + 3600)
     assert await interrupted == "the job was interrupted"
-    assert "no backup has ended before this time" in await problem(time_s=1.0)
+    assert "no backup has finished before this time" in await problem(time_s=1.0)
     assert "no backup other" in await problem(backup="other")
     assert "no such backup leads to this timeline" in await problem(timeline=7)
     file = sorted(repository.glob("archive/main/*/*/*-*"))[-4]
@@ -182,7 +182,7 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
 
     (replicas.folder / "n1.empty").mkdir()
     await first.offline()
-    for folder, words in (("n1.empty", "has no database"), ("n2", "is not beside the data folder")):
+    for folder, words in (("n1.empty", "has no database"), ("n2", "is not beside the data directory")):
         with pytest.raises(ResourceFailed, match=words):
             await first.adopt_data(Adoption(1, str(replicas.folder / folder)))
     await replicas.promote(1, 1)
@@ -249,7 +249,7 @@ async def test_replica_gets_its_copy_from_a_backup_and_else_from_the_primary(rep
     await write(1, 2)
     await replicas[2].rebuild(at(1))
     assert "restored from a backup" in lines_of(replicas[2])
-    assert "full copy" not in lines_of(replicas[2])
+    assert "getting a base backup" not in lines_of(replicas[2])
     assert (replicas.folder / "n2/pg_wal").readlink() == replicas.folder / "log"
     shutil.rmtree(next(repository.glob("backup/main/*F/pg_data/base")))
     await replicas[3].rebuild(at(1))

@@ -45,15 +45,15 @@ QUERY_PARAMETERS: Final = {
         "The `digest` of a preview. The change is made only if its effects are still the same."
     ),
     "change_id": QueryParameter(
-        "An id that the client has chosen: a ULID with the present time. If the client sends the request again with "
+        "An id that the client has chosen: a ULID with the current time. If the client sends the request again with "
         "the same id, the change is made only once.",
         {"type": "string", "pattern": CHANGE_ID_PATTERN},
     ),
     "follow": QueryParameter(
-        "Change nothing, and wait for the effect of the change `change_id`. The value is the `id` in its answer."
+        "Change nothing, and wait for the effect of the change `change_id`. The value is the `id` in its response."
     ),
-    "ignore_locked": QueryParameter("Carry out the request even if a resource forbids it with a lock.", _FLAG),
-    "force": QueryParameter("Stop the copies of a group although other groups need them.", _FLAG),
+    "ignore_locked": QueryParameter("Execute the request even if a resource forbids it with a lock.", _FLAG),
+    "force": QueryParameter("Stop the instances of a group although other groups need them.", _FLAG),
     "ignore_agent": QueryParameter(
         "Accept the resource even if its OCF agent refuses the properties, or if no node has its systemd unit.", _FLAG
     ),
@@ -64,10 +64,10 @@ QUERY_PARAMETERS: Final = {
     "now": QueryParameter("Start without waiting for dependencies or the start order.", _FLAG),
     "to": QueryParameter("The name of the node on which the group should start."),
     "accept_loss": QueryParameter(
-        "Go on without the missing replicas, although changes that only these replicas have are lost.", _FLAG
+        "Continue without the missing replicas, although changes that only these replicas have are lost.", _FLAG
     ),
     "on": QueryParameter("The name of the resource on which the other one would depend.", required=True),
-    "path": QueryParameter("The path of the file or folder.", required=True),
+    "path": QueryParameter("The path of the file or directory.", required=True),
     "text": QueryParameter("Return only entries that contain this text. Upper and lower case do not matter."),
     "kind": QueryParameter("Return only objects of this kind.", {"type": "string", "enum": list(CLASSES)}),
     "object": QueryParameter("Return only this object, which is given by its name or id."),
@@ -77,23 +77,23 @@ QUERY_PARAMETERS: Final = {
         "The names of the lost nodes, separated by commas. `quorum` stands for the quorum resource.", required=True
     ),
     "limit": QueryParameter(
-        "The largest number of objects in the answer. Without it, a list is complete. Only the history has a default: "
-        f"{LIMIT_DEFAULT} changes.",
+        "The largest number of objects in the response. Without it, a list is complete. Only the history has a "
+        f"default: {LIMIT_DEFAULT} changes.",
         {"type": "integer", "minimum": 1, "maximum": MAX_LIMIT},
     ),
     "since": QueryParameter("The first revision, or the id of its change.", required=True),
     "until": QueryParameter("The last revision, or the id of its change. The default is the newest revision."),
     "kinds": QueryParameter("Send only events of these kinds, which are separated by commas."),
     "month": QueryParameter(
-        "The month, such as 2026-12. Without it, the present month.", {"type": "string", "pattern": MONTH_PATTERN}
+        "The month, such as 2026-12. Without it, the current month.", {"type": "string", "pattern": MONTH_PATTERN}
     ),
     "after": QueryParameter(
-        "The last object that the client has received. The answer continues after it. A group or resource is given by "
-        "its name or id, a change by its id or revision, an incident by its id, and an event as in `Last-Event-ID`."
+        "The last object that the client has received. The response continues after it. A group or resource is given "
+        "by its name or id, a change by its id or revision, an incident by its id, and an event as in `Last-Event-ID`."
     ),
-    "idle_s": QueryParameter("End the answer if no event has come for this many seconds.", _SECONDS),
+    "idle_s": QueryParameter("End the response if no event has come for this many seconds.", _SECONDS),
     "changes": QueryParameter(
-        "Send only an event `changed` after each change of the database. It names the groups that have changed.", _FLAG
+        "Send only an event `changed` after each change of the cluster database. It names the changed groups.", _FLAG
     ),
 }
 """All query parameters, by name."""

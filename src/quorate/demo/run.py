@@ -114,7 +114,7 @@ class WebServerDemo(Demo):
             f" ({result.node_before or 'no node'} → {result.node_after or 'no node'})"
         )
         self.check(f"interruption of at most {limit_ms:.0f} ms", held=result.outage_ms <= limit_ms)
-        self.check("the service answers again", held=bool(result.node_after))
+        self.check("the service responds again", held=bool(result.node_after))
 
     def _explanation(self) -> list[str]:
         """Return the cluster's explanation of why the group is on its current node."""
@@ -141,7 +141,7 @@ class WebServerDemo(Demo):
         both = outages.both_active(probes)
         say("")
         self.say(f"{len(probes)} probes in total")
-        self.check("two nodes never answered at the same time", held=not both)
+        self.check("two nodes never responded at the same time", held=not both)
 
     def steps(self) -> None:
         """Run all steps of the demo. Each subclass defines its own steps."""
@@ -151,5 +151,5 @@ class WebServerDemo(Demo):
         """Power on a node, and wait until it serves the group. Return the time at which the wait started."""
         self.scenario.lab.power_on(name, program=python_module("quorate"))
         before = boot_time_s()
-        self.scenario.until(f"the group answers from {name} again", lambda: self.scenario.answering() == name, 30.0)
+        self.scenario.until(f"the group responds from {name} again", lambda: self.scenario.answering() == name, 30.0)
         return before

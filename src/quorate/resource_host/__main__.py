@@ -30,11 +30,9 @@ def _optional_path(text: str) -> Path | None:
 
 
 def _settings(arguments: list[str]) -> HostSettings:
-    parser = argparse.ArgumentParser(
-        prog="quorate.resource_host", description="Run resources on behalf of the cluster service."
-    )
+    parser = argparse.ArgumentParser(prog="quorate.resource_host", description="Run resources on behalf of the daemon.")
     parser.add_argument("--name", required=True, help="name of this host")
-    parser.add_argument("--socket", required=True, type=Path, help="path of the socket for the service")
+    parser.add_argument("--socket", required=True, type=Path, help="path of the socket for the daemon")
     parser.add_argument("--lease", required=True, type=_optional_path, help="path of the sentinel's lease page, or -")
     parser.add_argument(
         "--holdings",
@@ -50,10 +48,10 @@ def _settings(arguments: list[str]) -> HostSettings:
         "--heartbeat-keys", default="/nowhere", type=Path, help="path of the keys for the authorities of resources"
     )
     parser.add_argument(
-        "--replicas", default="/nowhere", type=Path, help="folder with what the node must know about its replicas"
+        "--replicas", default="/nowhere", type=Path, help="directory with what the node must know about its replicas"
     )
     parser.add_argument(
-        "--start-notes", type=Path, help="folder for the notes of started agents; default: beside the socket"
+        "--start-notes", type=Path, help="directory for the notes of started agents; default: beside the socket"
     )
     parser.add_argument("--stop", nargs="+", default=(), metavar="ID", help="only stop these agents, and exit")
     given = parser.parse_args(arguments)

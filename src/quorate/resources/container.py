@@ -61,7 +61,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.ABSOLUTE_PATH,
             path_use=PathUse.ROOT_OBEYS,
             default="",
-            words="file from which a node imports the image if it does not have it, made with `podman save`; empty: "
+            words="file from which a node imports the image if it does not have it, created with `podman save`; empty: "
             "the node downloads the image",
         ),
         PropertyDefinition(
@@ -80,8 +80,8 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.VOLUME,
             path_use=PathUse.ROOT_PASSES_ON,
             default=[],
-            words="folders of the node that the container can use, each FOLDER:FOLDER_IN_CONTAINER; with :ro at the "
-            "end, the container can only read",
+            words="directories of the node that the container can use, each DIRECTORY:DIRECTORY_IN_CONTAINER; with :ro "
+            "at the end, the container can only read",
         ),
         PropertyDefinition(
             name="user",
@@ -244,7 +244,7 @@ class Container(SandboxedService):
             end = await self._podman("inspect", "--format", "{{.State.ExitCode}}", self._name)
         except CannotStart:  # the whole sandbox was killed
             return False
-        raise ResourceFailed(f"the container has ended with the exit code {end.text}")
+        raise ResourceFailed(f"the container has exited with the code {end.text}")
 
     async def _podman(self, *words: str, limit_ms: int = CALL_LIMIT_MS) -> CallEnd:
         assert self._sandbox is not None

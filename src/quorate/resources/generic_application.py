@@ -42,7 +42,7 @@ PID_FILE_BYTES: Final = 32
 MANIFEST: Final = Manifest(
     name="generic_application",
     display_name="Generic Application",
-    description="Any program. The resource is online while the program runs, and fails if the program ends by itself.",
+    description="Any program. The resource is online while the program runs, and fails if the program exits by itself.",
     handle_kinds=("process",),
     can_have_copies=True,
     can_be_suspended=True,
@@ -65,7 +65,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.ABSOLUTE_PATH,
             path_use=PathUse.USER_ONLY,
             default="/",
-            words="folder in which the program starts",
+            words="directory in which the program starts",
         ),
         ENVIRONMENT,
         SECRET_ENVIRONMENT,
@@ -117,7 +117,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.ABSOLUTE_PATH,
             path_use=PathUse.ROOT_OPENS,
             default="",
-            words="file in which the program writes its process ID; it helps to find a copy that the cluster did "
+            words="file in which the program writes its process ID; it helps to find an instance that the cluster did "
             "not start",
         ),
         PropertyDefinition(
@@ -129,7 +129,7 @@ MANIFEST: Final = Manifest(
         ),
         number_property(
             "open_files",
-            "how many files each process may have open; 0: the limit of the cluster service",
+            "how many files each process may have open; 0: the limit of the daemon",
             unit="files",
             default=0,
             maximum=1_048_576,

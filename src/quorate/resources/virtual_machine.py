@@ -63,7 +63,7 @@ MANIFEST: Final = Manifest(
             path_use=PathUse.ROOT_OBEYS,
             required=True,
             example="definition=/etc/quorate/machines/mail.xml",
-            words="file on every node that describes the virtual machine, made with `virsh dumpxml`",
+            words="file on every node that describes the virtual machine, created with `virsh dumpxml`",
         ),
         PropertyDefinition(
             name="migrate_to",
@@ -83,7 +83,7 @@ MANIFEST: Final = Manifest(
         ),
         number_property(
             "stop_grace_s",
-            "longest time to shut down; after it, the virtual machine is switched off",
+            "longest time to shut down; after it, the virtual machine is powered off",
             unit="s",
             default=120,
             maximum=3600,
@@ -190,7 +190,7 @@ class VirtualMachine(ResourceType):
 
     def _ended(self) -> None:
         if not self._stopping:
-            self.context.report_failure("general", "the virtual machine has ended")
+            self.context.report_failure("general", "the virtual machine has stopped")
 
     @override
     async def offline(self) -> None:
@@ -227,9 +227,9 @@ class VirtualMachine(ResourceType):
             end = within(settings.stop_grace_s, self._process.wait())
             await wait_with_progress(self.context, "waiting for the virtual machine to shut down", end)
         except ResourceFailed as problem:
-            self.context.log(f"the virtual machine is switched off without a shutdown: {problem}", level="warning")
+            self.context.log(f"the virtual machine is powered off without a shutdown: {problem}", level="warning")
         except TimeoutError:
-            self.context.log("the virtual machine did not shut down in time, and is switched off", level="warning")
+            self.context.log("the virtual machine did not shut down in time, and is powered off", level="warning")
         await self.terminate()
 
     @override
@@ -268,7 +268,7 @@ class VirtualMachine(ResourceType):
         if end.exit_code == 0:
             return "" if end.output.startswith("shut off") else " ".join(end.output.split())
         if "failed to connect" in end.output:
-            raise MissingForNow(f"libvirt does not answer on this node: {end.text}")
+            raise MissingForNow(f"libvirt does not respond on this node: {end.text}")
         return ""
 
     async def _read_mark(self, domain: str) -> str:

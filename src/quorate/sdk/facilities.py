@@ -97,7 +97,7 @@ class ProgramEnd:
         """Return the exit status as a phrase, such as "exited with code 1"."""
         words = f"exited with code {self.exit_code}" if self.exit_code is not None else "ended"
         if self.signal is not None:
-            words = f"ended by signal {self.signal}"
+            words = f"was killed by signal {self.signal}"
         return f"{words} after it had reached {self.limits}" if self.limits else words
 
 
@@ -153,7 +153,7 @@ class CallEnd:
     def words(self) -> str:
         """Return the exit status as a phrase, such as "exited with code 1"."""
         if self.exit_code is None and self.signal is None:
-            return "did not end in time"
+            return "did not exit in time"
         return ProgramEnd(self.exit_code, self.signal).words
 
     @property

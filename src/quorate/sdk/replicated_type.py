@@ -115,7 +115,7 @@ class ReplicatedType(ResourceType):
 
         Include the generations in an archive. After a crash, the host calls this again with the same number.
         """
-        raise ResourceFailed(f"this type cannot adopt the data in {adoption.folder or 'its folder'}")
+        raise ResourceFailed(f"this type cannot adopt the data in {adoption.folder or 'its directory'}")
 
     @abstractmethod
     async def has_data(self) -> bool:

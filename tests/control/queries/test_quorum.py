@@ -260,10 +260,10 @@ def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:
     assert remedy(2).startswith("open TCP ports 7402 and 7403 between the nodes: heartbeats arrive from a majority")
     stopped = remedy_for_silence(report(2, idle=2), nodes, nodes[0])
     assert stopped == (
-        "this node waits for n3, because the database of n2 does not run, or has no majority. "
+        "this node waits for n3, because the etcd member of n2 does not run, or has no majority. "
         "Start it, or repair the network to it"
     )
-    assert "the database of n1 does not run" in remedy_for_silence(report(2), nodes, nodes[0], runs=False)
+    assert "the etcd member of n1 does not run" in remedy_for_silence(report(2), nodes, nodes[0], runs=False)
     assert "open TCP" in remedy_for_silence(report(2, 3), nodes, nodes[0], runs=False)
     unreachable = remedy_for_silence(None, nodes, nodes[0], lost=("10.0.0.1",))
     assert unreachable.startswith("the other nodes know this machine by 10.0.0.1, but no active interface has")
@@ -277,9 +277,9 @@ def test_node_that_has_never_reached_the_database_reports_this_from_its_start() 
     assert runs is not None
     assert alone is not None
     assert (runs.code, alone.code) == ("database_unread", "database_unread_and_no_lease")
-    assert "has not answered this node since its start 1 s ago" in runs.what
+    assert "has not responded to this node since its start 1 s ago" in runs.what
     assert "lease" not in runs.what
-    assert alone.what.endswith("The node has no lease: it runs no resources until the database answers")
+    assert alone.what.endswith("The node has no lease: it runs no resources until the cluster database responds")
 
 
 async def test_node_stop_warns_of_a_lost_majority_if_the_quorum_resource_does_not_run(two: NodeInMemory) -> None:
@@ -313,7 +313,7 @@ async def test_forced_quorum_ends_when_the_lost_nodes_are_evicted(tmp_path: Path
         (reported,) = [problem for problem in cluster_status(world).problems if problem.code == "quorum_forced"]
         assert (
             reported.remedy
-            == "start the lost nodes, and they get the present data. Or evict them: quorate node evict NODE"
+            == "start the lost nodes, and they get the current data. Or evict them: quorate node evict NODE"
         )
         assert step() is None
         await world.delete(f"{keys.SPEC_NODE}2", f"{keys.SPEC_NODE}3")

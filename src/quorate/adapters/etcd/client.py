@@ -233,7 +233,7 @@ class EtcdClient:
                 finally:
                     self._waits.pop(wait, None)
         except TimeoutError as ended:
-            raise NoAnswer("the node of this endpoint is silent") from ended
+            raise NoAnswer("the node of this endpoint is unreachable") from ended
 
     # Members and maintenance
 
@@ -263,7 +263,7 @@ class EtcdClient:
         CORRUPT alarm etcd executes no transactions, and its membership does not change.
         """
         deadline = asyncio.get_running_loop().time() + timeout_s
-        last: EtcdError = NotSent("no database member is known")
+        last: EtcdError = NotSent("no etcd member is known")
         for endpoint in self.endpoints_by_preference():
             left_s = deadline - asyncio.get_running_loop().time()
             if left_s <= 0:
@@ -340,7 +340,7 @@ class EtcdClient:
     ) -> AnyMessage:
         now = asyncio.get_running_loop().time
         deadline = now() + timeout_s
-        last: EtcdError = NotSent("no database member is known")
+        last: EtcdError = NotSent("no etcd member is known")
         while True:
             order = self.endpoints_by_preference()
             for endpoint in order:
@@ -402,7 +402,7 @@ def _decode(content: bytes, kind: type[AnyMessage]) -> AnyMessage:
     try:
         return decode(content, kind)
     except ValueError as error:
-        raise NoAnswer(f"the answer is not from etcd: {error}") from error
+        raise NoAnswer(f"the response is not from etcd: {error}") from error
 
 
 def _path(call: str) -> str:

@@ -135,7 +135,7 @@ def decode_keys(data: bytes) -> tuple[int, ...]:
 def _length(data: bytes) -> int:
     """Return the ADDITIONAL LENGTH field of a response."""
     if len(data) < 8:
-        raise ScsiProblem(f"the device sent only {len(data)} bytes, which is too short for an answer")
+        raise ScsiProblem(f"the device sent only {len(data)} bytes, which is too short for a response")
     return int.from_bytes(data[4:8])
 
 
@@ -169,7 +169,7 @@ def was_executed(answer: Answer, what: str) -> bool:
         case Status.CHECK_CONDITION if (answer.sense_key, answer.sense_code) == _COMMUNICATION_FAILURE:
             raise ScsiProblem(
                 f"{what}: the storage reports a communication failure (if it is Debian with targetcli, create the "
-                "folder /etc/rtslib-fb-target/pr there)"
+                "directory /etc/rtslib-fb-target/pr there)"
             )
         case _:
             raise ScsiProblem(

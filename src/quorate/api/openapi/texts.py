@@ -13,15 +13,14 @@ from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup, Rep
 from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resources import NewResource, ResourceChange
 
-ABOUT: Final = """Every node offers this API, and any node can answer any request.
+ABOUT: Final = """Every node offers this API, and any node can handle any request.
 
-A request that changes the cluster is answered as soon as the change is stored. With `wait_s`, the answer comes when the
-change has taken effect. With `preview`, nothing is changed, and the answer shows the effects.
+A request that changes the cluster gets its response as soon as the change is stored. With `wait_s`, the response
+comes when the change has taken effect. With `preview`, nothing is changed, and the response shows the effects.
 
-A request that is not carried out is answered with a list of all problems. Unknown fields and parameters are problems,
-too.
+A request that is not executed gets a list of all problems. Unknown fields and parameters are problems, too.
 
-Read requests with the header `Accept: text/plain` are answered with the text that the command line prints, if the view
+Read requests with the header `Accept: text/plain` get the text that the command line prints, if the view
 has such a form. Otherwise, the status is 406."""
 
 
@@ -47,9 +46,9 @@ TAGS: Final = (
     _tag("properties", "Properties of all objects."),
     _tag("configuration", "The configuration as a file that people edit."),
     _tag("changes", "Several changes that are made as one, and operations that are under way.", "operations"),
-    _tag("quorum", "Which part of the cluster may go on after a failure."),
+    _tag("quorum", "Which part of the cluster may continue after a failure."),
     _tag("networks", "Networks, network interfaces, and the paths between nodes.", "interfaces", "paths"),
-    _tag("fence", "Fence devices, which switch silent nodes off."),
+    _tag("fence", "Fence devices, which power off unreachable nodes."),
     _tag("checks", "What every node tests about itself, so that groups leave failing nodes."),
     _tag("alerts", "Messages about problems, and who gets them.", "alert-receivers"),
     _tag("forecast", "What would happen after a failure, and drills.", "what-if", "drills"),
@@ -82,13 +81,13 @@ ANSWERS: Final[Mapping[int, FailureAnswer]] = {
     403: FailureAnswer("NotAllowed", "The caller may not send this request. Nothing was changed."),
     404: FailureAnswer("NotFound", "An object that the request names does not exist. Nothing was changed.", True),
     409: FailureAnswer(
-        "Conflict", "The present state of the cluster does not allow this request. Nothing was changed.", True
+        "Conflict", "The current state of the cluster does not allow this request. Nothing was changed.", True
     ),
     413: FailureAnswer("TooLarge", "The body of the request is too large. Nothing was changed.", if_changes=True),
     422: FailureAnswer("WrongRequest", "The request is wrong. Nothing was changed."),
     500: FailureAnswer("Fault", "Quorate has a fault. The result of the request is not known."),
-    503: FailureAnswer("Unavailable", "The node cannot carry out the request now. Nothing was changed."),
-    504: FailureAnswer("ResultUnknown", "The answer was lost. The result of the request is not known."),
+    503: FailureAnswer("Unavailable", "The node cannot execute the request now. Nothing was changed."),
+    504: FailureAnswer("ResultUnknown", "The response was lost. The result of the request is not known."),
 }
 """The error responses, by status code."""
 

@@ -91,7 +91,7 @@ def _backup_metrics(view: ClusterView) -> Iterator[Metric]:
     )
     if status is not None and status.at_s:
         yield GaugeMetricFamily(
-            "quorate_cluster_last_backup_timestamp_seconds", "When the last scheduled backup was made.", status.at_s
+            "quorate_cluster_last_backup_timestamp_seconds", "When the last scheduled backup was created.", status.at_s
         )
 
 
@@ -135,7 +135,7 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
     ages = family("quorate_cluster_replica_lag_seconds", "The age of the oldest change that is not applied.", "node")
     pending = family("quorate_cluster_replica_restart_pending", "1 if changed settings need a restart.", "node")
     waits = family("quorate_cluster_commits_wait", "1 if commits wait, because too few replicas follow the primary.")
-    made = family("quorate_cluster_postgresql_backup_timestamp_seconds", "When the newest backup has ended, or 0.")
+    made = family("quorate_cluster_postgresql_backup_timestamp_seconds", "When the newest backup finished, or 0.")
     verified = family("quorate_cluster_postgresql_verified_timestamp_seconds", "When a backup was last verified, or 0.")
     failing = family("quorate_cluster_postgresql_backup_problem", "1 if the status has a problem with the backups.")
     for group, known in view.groups.items():
@@ -171,7 +171,7 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
     resources = GaugeMetricFamily(
         "quorate_cluster_resource_state", "1 for the state of the resource.", labels=("group", "resource", "state")
     )
-    copies = GaugeMetricFamily("quorate_cluster_group_copies", "The number of copies that work.", labels=("group",))
+    copies = GaugeMetricFamily("quorate_cluster_group_copies", "The number of instances that work.", labels=("group",))
     for spec in view.copied.values() if only is None else ():
         copies.add_metric((spec.name,), len(working_nodes(view, spec.id)))
     for group, known in view.groups.items():

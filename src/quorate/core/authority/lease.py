@@ -90,13 +90,13 @@ class Phase(Enum):
     An incarnation goes through the phases in this order and can skip some. Only a suspension leads back.
     """
 
-    NONE = "the service has not named an incarnation yet"
+    NONE = "the daemon has not named an incarnation yet"
     WAITING = "the incarnation never had a lease, so nothing of it runs"
-    GRANTED = "the incarnation has a lease; everything ends or is frozen when the lease expires"
-    SUSPENDING = "the lease has expired; some groups are being frozen, and the others are being ended"
-    SUSPENDED = "everything is certainly frozen or has ended; a renewal leads back to GRANTED"
-    TERMINATING = "everything is being ended; the lease is revoked and never renewed"
-    ENDED = "everything has certainly ended; the sentinel confirms this to others"
+    GRANTED = "the incarnation has a lease; everything is killed or is frozen when the lease expires"
+    SUSPENDING = "the lease has expired; some groups are being frozen, and the others are being killed"
+    SUSPENDED = "everything is certainly frozen or has stopped; a renewal leads back to GRANTED"
+    TERMINATING = "everything is being killed; the lease is revoked and never renewed"
+    ENDED = "everything has certainly stopped; the sentinel confirms this to others"
 
 
 @dataclass(frozen=True, slots=True)
@@ -301,7 +301,7 @@ class Lease:
             return ()  # a daemon that does not know this node's incarnation yet cannot give orders about it
         if order.incarnation != former and self.phase in MAY_RUN:
             self._next_order = order
-            return self._end("the service asks for a new incarnation", now)
+            return self._end("the daemon asks for a new incarnation", now)
         # The sentinel learned a newer epoch from a coordinator's heartbeat, and the daemon does not know it yet.
         if order.epoch < self.order.epoch:
             order = self._as_of_epoch(order, self.order.epoch, self.order.coordinator, self.order.acknowledge)
@@ -317,7 +317,7 @@ class Lease:
         if order.release_role:
             self.released_epoch = max(self.released_epoch, order.epoch)
         if order.end_all and not self.revoked:
-            return self._end("ordered by the service", now)
+            return self._end("ordered by the daemon", now)
         return self._renew_as_coordinator(now)
 
     def renew(self, renewal: Renewal, now: float) -> tuple[Effect, ...]:
@@ -497,7 +497,7 @@ class Lease:
     def _check_suspension(self, suspension: Suspension, now: float) -> tuple[Effect, ...]:
         """Kill the groups that have reached their suspend limit, and end the incarnation if none is left."""
         if suspension.settle_by is not None and now >= suspension.settle_by:
-            return self._end("something was neither frozen nor ended in time", now)
+            return self._end("something was neither frozen nor killed in time", now)
         kept = suspension.keeping(self.limits or {}, now)
         reduced = suspension.reduced_to(kept, now)
         if reduced.is_over(now):

@@ -173,7 +173,10 @@ def _explain_copies(view: ClusterView, group: GroupSpec, decision_time: Decision
     """Explain a cloned group by what is wrong with the instances that should work."""
     found, state = describe_copies(view, group, decision_time.wall_s), PlacementState(view, decision_time.wall_s)
     lacking = [one for one in found.nodes if one.is_missing or not found.working]
-    causes, steps = [one.why or f"the copy on {node_name(view, one.node)} is starting" for one in lacking], list[str]()
+    causes, steps = (
+        [one.why or f"the instance on {node_name(view, one.node)} is starting" for one in lacking],
+        list[str](),
+    )
     if not view.resources_of.get(group.id) or not wants_online(view.intent(group.id)):
         causes, steps = _obstacles(state, group, None, {}, {})
         lacking = []
@@ -183,7 +186,7 @@ def _explain_copies(view: ClusterView, group: GroupSpec, decision_time: Decision
         else:
             steps += steps_to_accept_group(state, group, [Reason(code="copy_absent", node=one.node)])
     if view.intent(group.id).stopped_on:
-        steps.append(f"start the copies that are stopped: quorate group start {shlex.quote(group.name)}")
+        steps.append(f"start the instances that are stopped: quorate group start {shlex.quote(group.name)}")
     next_decisions = next_decisions_of(state, group, decision_time)
     return Explanation(
         group=group.name,
@@ -231,7 +234,7 @@ def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
     """Describe what has happened to a group whose owner has no lease."""
     if group.id in view.suspended_groups:
         return (
-            "it goes on when its node has a lease again; it is killed if another node takes it over, or after "
+            "it resumes when its node has a lease again; it is killed if another node takes it over, or after "
             f"{group.suspend_limit_s} s (suspend_limit_s)"
         )
     why = obstacle(view, group.id) or "it has reached its suspend_limit_s, or a part of it could not be frozen"
@@ -280,7 +283,7 @@ def _obstacles(
             remedies += steps_to_bring_node_up(view, assignment.owner, placement_state.wall_s)
         return sentences, [*remedies, "repair the networks, or start the other nodes"]
     if member.record.suspicion is not None and not member.record.suspicion.must_leave:
-        sentences.append(f"its node {owner} is silent; another node takes over when the lease has expired")
+        sentences.append(f"its node {owner} is unreachable; another node takes over when the lease has expired")
         remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
         if view.authority.expulsions_left == 0:
             sentences.append(
@@ -316,7 +319,7 @@ def _explain_down_owner(
     elif waits is None:
         _explain_placement(placement_state, group, sentences, remedies)
     else:
-        sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has ended there"
+        sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has stopped there"
         sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
         remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
         is_ending = assignment.owner in view.ending_nodes
@@ -433,7 +436,7 @@ def _explain_failed_stops(
             )
             own = shlex.quote(view.resource_name(resource))
             if state.flags.disk_hangs:
-                steps += (f"or switch {owner} off, and then run: quorate node confirm-off {owner}",)
+                steps += (f"or power off {owner}, and then run: quorate node confirm-off {owner}",)
             # The ordinary stop of a file system has already killed every process that it can find.
             elif resource.stop_failure_action == "hold" and resource.type != "file_system":
                 steps += (f"or kill its processes: quorate resource set {own} --stop-failure-action end",)
@@ -472,7 +475,7 @@ def _explain_resource(
     if state.flags.found and state.state == "cannot_anywhere":
         steps = (
             f"stop the program that already runs there, then start the group: {start}",
-            f"or let Quorate end it: quorate resource set {own} --already-running-action restart",
+            f"or let Quorate stop it: quorate resource set {own} --already-running-action restart",
         )
     elif state.state == "cannot_here":
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""

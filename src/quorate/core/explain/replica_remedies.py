@@ -42,20 +42,22 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
     for node in sorted(awaited):
         name = node_title(view, node)
         if node in lost:
-            steps.append(f"if the data still exist on {name}, mount their disk or put their folder back")
+            steps.append(f"if the data still exist on {name}, mount their disk or put their directory back")
         elif node in up:
             steps.append(f"wait for the replica on {name}, or see /var/log/quorate/service.log there")
     if without_never_primary(found.record, found.positions, policy_of(view, found.spec)):
         return steps + _steps_to_accept_loss(view, group, found)
     if found.positions:
         allow = f"quorate resource set {view.resource_name(found.spec)!r} never_primary_nodes="
-        return [*steps, f"or, to go on with an older copy, first let all replicas become primary: {allow}"]
+        return [*steps, f"or, to continue with older data, first let all replicas become primary: {allow}"]
     reports = view.replicas.get(found.spec.id, {})
     copies = [node for node in sorted(reports.keys() & view.nodes.keys()) if reports[node].record.complete]
     if others := [node for node in copies if node not in up and node not in awaited]:
-        steps.append(f"or start a node with a copy that may be older: {_names(view, others)}")
+        steps.append(f"or start a node with a replica that may be older: {_names(view, others)}")
     if not off and all(node in lost for node in copies) and all(node in lost or node not in up for node in awaited):
-        begin = "if no node has the data any more, restore a backup into the data folder of one node, and begin again"
+        begin = (
+            "if no node has the data any more, restore a backup into the data directory of one node, and begin again"
+        )
         if found.spec.type == DATABASE_TYPE:
             steps.append(f"if no node has the data any more, restore them: quorate postgresql restore {group.name!r}")
             begin = "or begin again with an empty database"
@@ -83,7 +85,7 @@ def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaAns
         for needed in missing_proofs_for_loss(view, group.id)
     ]
     go_on = f"quorate group start {group.name!r} --accept-loss"
-    return [*steps, f"or go on without the missing replicas, and lose the changes that only they have: {go_on}"]
+    return [*steps, f"or continue without the missing replicas, and lose the changes that only they have: {go_on}"]
 
 
 def _names(view: ClusterView, nodes: list[int]) -> str:

@@ -220,7 +220,7 @@ class OpenIncident:
         outcomes = outcome_of(view, others, self.began_s)
         if frozen:
             suspended = f"{counted(len(frozen), 'group')} {'was' if len(frozen) == 1 else 'were'} suspended"
-            outcomes.insert(0, f"{suspended} and went on" if others else f"{suspended}, none was restarted")
+            outcomes.insert(0, f"{suspended} and resumed" if others else f"{suspended}, none was restarted")
         return "; ".join((self._cause(view), *(outcomes or ["no group was affected"])))
 
     def _cause(self, view: ClusterView) -> str:
@@ -233,7 +233,7 @@ class OpenIncident:
             without_s = max(one.suspended_ms for one in self.resumed.values()) / 1000
             return f"{_nodes(view, nodes)} had no lease for {without_s:.1f} s"
         of = "" if len(nodes) > 1 and view.authority.up().keys() <= set(nodes) else f" of {_nodes(view, nodes)}"
-        return f"all networks{of} were silent for {silent_ms / 1000:.1f} s"
+        return f"all networks{of} were down for {silent_ms / 1000:.1f} s"
 
 
 def _nodes(view: ClusterView, nodes: list[int]) -> str:

@@ -109,7 +109,7 @@ def light_witness_step(
     `won` is None as soon as this node sends another write.
     """
     if not now.reached:
-        return Blocked("the light witness does not answer") if not now.leads else None
+        return Blocked("the light witness does not respond") if not now.leads else None
     if now.record is None and now.seen:
         # What the lost record said, and which node relies on it, is unknown. Only an operator may open a new record,
         # after both nodes have stopped using the light witness.
@@ -141,9 +141,7 @@ def _without_store(now: WitnessInputs, waiting_times: WaitingTimes, won: LightRe
     record = now.record
     if now.voters != "both":
         return (
-            None
-            if now.voters == "alone"
-            else Blocked("this node's database member has no vote, so changes may be missing")
+            None if now.voters == "alone" else Blocked("this node's etcd member has no vote, so changes may be missing")
         )
     if record is None:
         return Blocked("the light witness has no record of this cluster")

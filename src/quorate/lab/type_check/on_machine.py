@@ -37,7 +37,7 @@ def check_on_machine(
     if not can_use_namespaces():
         raise LabError("check_needs_root", type=manifest.name)
     name = f"type-{secrets.token_hex(3)}"
-    say("making a machine")
+    say("creating a machine")
     lab = Lab.make(name, 1, "fast", namespaces=True, systemd="unit" in manifest.handle_kinds)
     try:
         target = manifest.name
@@ -75,7 +75,9 @@ def run_trial_on(
             else:
                 say(rule)
     if rule:
-        yield TypeCheck(rule=rule, fault=f"the code of the type ended its process (exit status {process.returncode})")
+        yield TypeCheck(
+            rule=rule, fault=f"the code of the type terminated its process (exit status {process.returncode})"
+        )
 
 
 def _next_line(process: subprocess.Popen[bytes]) -> bytes:

@@ -17,7 +17,7 @@ settable: Final = partial(property_of, ClusterSpec)
 # fmt: off
 CLUSTER_PROPERTIES: Final = (
     DESCRIPTION,
-    settable("profile", "", "set of timings for heartbeats, leases and the database"),
+    settable("profile", "", "set of timings for heartbeats, leases and the cluster database"),
     settable("lease_ms", "", "how long a node may run resources without news from the others; 0: value of the profile",
         0, 120_000, "ms"),
     settable("add_evict_delay_s", "AddEvictDelay", "time after an eviction in which no machine can join", 0, 600, "s"),
@@ -51,10 +51,10 @@ CLUSTER_PROPERTIES: Final = (
     settable("backup_interval_min", "BackupInterval",
         "time between scheduled backups; 0: no scheduled backups", 0, 525_600, "min"),
     settable("backup_folder", "BackupFolder",
-        "folder for scheduled backups, which must exist on every node", form=PropertyForm.ABSOLUTE_PATH,
+        "directory for scheduled backups, which must exist on every node", form=PropertyForm.ABSOLUTE_PATH,
         path_use=PathUse.ROOT_OPENS),
     settable("checkpoint_limit_kib", "CheckpointLimit", "largest size of one checkpoint", 1, MAX_CHECKPOINT_KIB, "KiB"),
-    settable("backup_keep", "BackupKeep", "how many scheduled backups the folder keeps", 1, 10_000),
+    settable("backup_keep", "BackupKeep", "how many scheduled backups the directory keeps", 1, 10_000),
     settable("cluster_enforced_anti_affinity", "ClusterEnforcedAntiAffinity",
         "a group stays offline if it would share a node with a group of its anti-affinity class"),
     settable("preferred_site", "PreferredSite",
@@ -74,7 +74,7 @@ CLUSTER_PROPERTIES: Final = (
     settable("ignore_persistent_state_on_startup", "IgnorePersistentStateOnStartup",
         "all groups stay offline when the cluster forms"),
     settable("log_level", "ClusterLogLevel",
-        "what the services log: nothing (0), errors (1), warnings (2), events (3), details (4), requests (5)", 0, 5),
+        "what the daemons log: nothing (0), errors (1), warnings (2), events (3), details (4), requests (5)", 0, 5),
     settable("time_zone", "",
         "time zone of failback windows, such as Europe/Berlin; empty: time zone of the coordinator"),
 )

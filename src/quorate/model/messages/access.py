@@ -12,7 +12,7 @@ PROBLEMS: Final[Messages] = {
     "link_used_up": Message(
         "this link does not work any more",
         cause="A link signs in once, and only within a minute.",
-        remedy="make a new link: quorate console",
+        remedy="create a new link: quorate console",
         status=403,
     ),
     "only_for_console": Message(
@@ -28,14 +28,14 @@ PROBLEMS: Final[Messages] = {
     ),
     "role_needed": Message(
         "the role of {name} is not clear",
-        cause="Without a role, a person keeps that of the present password or certificates. But this person is new, or "
+        cause="Without a role, a person keeps that of the current password or certificates. But this person is new, or "
         "has certificates with different roles.",
         remedy="add --role viewer, --role operator or --role administrator",
     ),
     "too_many_certificates": Message(
         "{name} has {most} valid certificates already",
         cause="The number is limited, so that one transaction can always revoke all certificates of a person.",
-        remedy="choose another name, or revoke the present certificates: quorate user revoke {name}",
+        remedy="choose another name, or revoke the current certificates: quorate user revoke {name}",
     ),
     "access_ended": Message(
         "the access of {caller} has ended while this request was under way",
@@ -51,7 +51,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "revocation_unfinished": Message(
         "the access of {user} was revoked, but the person may have got a new certificate at the same moment",
-        cause="The database stopped answering before this was checked, or new certificates came again and again.",
+        cause="The cluster database stopped responding before this was checked, or new certificates came again and "
+        "again.",
         remedy="run the command again, until it succeeds or does not know the name: quorate user revoke {user!q}",
     ),
     "certificate_has_higher_role": Message(
@@ -62,24 +63,24 @@ PROBLEMS: Final[Messages] = {
     "sign_in_delayed": Message(
         "too many wrong passwords came from this address",
         cause="Each further wrong password makes the wait longer, so that nobody can try many passwords.",
-        remedy="try again in {seconds} s, or make a link: quorate console",
+        remedy="try again in {seconds} s, or create a link: quorate console",
         status=429,
     ),
     "too_many_links": Message(
-        "{caller} has made {most} links for the console within a minute",
+        "{caller} has created {most} links for the console within a minute",
         cause="Each link is a write in the cluster database, so the number is limited.",
         remedy="try again in a minute",
         status=429,
     ),
     "too_many_requests": Message(
         "{caller} already has {most} open requests on this node",
-        cause="The number is limited, so that one caller cannot keep the node from answering others.",
-        remedy="wait for the answers, or end programs that follow events, and try again",
+        cause="The number is limited, so that one caller cannot keep the node from responding to others.",
+        remedy="wait for the responses, or stop programs that follow events, and try again",
         status=429,
     ),
     "sign_in_refused": Message(
         "the name or the password is wrong",
-        cause="The answer does not say which of them is wrong, so that nobody learns the names of users.",
+        cause="The response does not say which of them is wrong, so that nobody learns the names of users.",
         remedy="try again; an administrator can set a new password: quorate user password PERSON",
         status=403,
     ),
@@ -98,16 +99,16 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_too_large": Message(
         "the cluster database refuses the change: {why}",
-        cause="A command makes all its changes in one transaction of the database, and the size of a "
+        cause="A command makes all its changes in one transaction of the cluster database, and the size of a "
         "transaction is limited.",
         remedy="change fewer objects with one command",
     ),
     "cluster_not_formed": Message(
         "this node has not read the cluster database yet",
-        cause="The node has just started, or the database has no majority. Until the node has read the database, it "
-        "knows neither the objects of the cluster nor the other nodes.",
+        cause="The node has just started, or the cluster database has no majority. Until the node has read the cluster "
+        "database, it knows neither the objects of the cluster nor the other nodes.",
         remedy="start the other nodes, because a majority of the voters must be up; then wait until "
-        "`quorate status` answers",
+        "`quorate status` responds",
         status=503,
     ),
     "name_form": Message(
@@ -141,25 +142,25 @@ PROBLEMS: Final[Messages] = {
     ),
     "not_allowed": Message(
         "this request needs the role {role}, but {caller} has the role {present}",
-        cause="A viewer can only read, an operator can also control groups and nodes, and an administrator can "
+        cause="A viewer can only read, an operator can also manage groups and nodes, and an administrator can "
         "do everything.",
         remedy="ask an administrator to do this, or to give you the role {role}. Root on a node may do everything",
         status=403,
     ),
     "not_forwardable": Message(
         "a node cannot send this request on behalf of somebody else",
-        cause="Nodes forward only requests that a certain node must carry out, such as the stop of this node.",
+        cause="Nodes forward only requests that a certain node must execute, such as the stop of this node.",
         remedy="send the request directly, with your own certificate",
         status=403,
     ),
     "outcome_unknown": Message(
-        "the cluster database did not answer: the change may have been made, or may still be made",
-        cause="The connection to the database broke while the change was being written. The change is never "
+        "the cluster database did not respond: the change may have been made, or may still be made",
+        cause="The connection to the cluster database broke while the change was being written. The change is never "
         "made twice.",
-        remedy="look if the change was made; if not, run the command again",
+        remedy="check whether the change was made; if not, run the command again",
     ),
     "replica_behind": Message(
-        "the replica of the cluster database on this node is not up to date",
+        "this node's cache of the cluster database is not up to date",
         cause="The node could not receive the newest changes. A decision based on old data could be wrong, so nothing "
         "was changed.",
         remedy="send the request to another node, or see `quorate status` on this node",
@@ -172,7 +173,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "secret_missing": Message(
         "{secret} has no value",
-        cause="The history contains no secret values, and a backup contains them only if it was made with a "
+        cause="The history contains no secret values, and a backup contains them only if it was created with a "
         "pass phrase. So a restored or reverted object can lack its secret values.",
         remedy="set the missing value: {command}",
     ),
@@ -183,23 +184,23 @@ PROBLEMS: Final[Messages] = {
     ),
     "store_alarm": Message(
         "the cluster database has the alarm {alarm}, so changes are not possible",
-        cause="etcd, the database of the cluster, refuses all writes until the alarm is over.",
+        cause="etcd, the cluster database, refuses all writes until the alarm is over.",
         remedy="see `quorate status` for the cause of the alarm; running groups are not affected",
     ),
     "store_full": Message(
         "the cluster database is full, so changes are not possible",
-        cause="The history of many or large changes has filled the database.",
+        cause="The history of many or large changes has filled the cluster database.",
         remedy="wait up to 15 minutes until old history is deleted automatically; running groups are not affected",
     ),
     "store_unavailable": Message(
         "the cluster database cannot be reached, so nothing was changed",
-        cause="Without a majority of the voters, the database accepts no changes.",
+        cause="Without a majority of the voters, the cluster database accepts no changes.",
         remedy="repair the network, or start more nodes; `quorate status` says what is missing. Only if too "
-        "many nodes are lost for good, go on without them: quorate cluster start --force-quorum --without NODE",
+        "many nodes are lost permanently, continue without them: quorate cluster start --force-quorum --without NODE",
     ),
     "store_with_damaged_member": Message(
-        "a member of the cluster database is damaged, so changes are not possible",
-        cause="The database compares the data of its members, and refuses all writes if these data differ.",
+        "an etcd member is damaged, so changes are not possible",
+        cause="The cluster database compares the data of its members, and refuses all writes if these data differ.",
         remedy="run `quorate status`, which names the damaged member and the next step; running groups "
         "are not affected",
     ),
@@ -210,7 +211,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "token_damaged": Message(
         "the record of token {token} cannot be read, so no machine can join with it",
-        cause="The record in the database was damaged, or a newer version of Quorate wrote it.",
+        cause="The record in the cluster database was damaged, or a newer version of Quorate wrote it.",
     ),
     "token_older_than_keys": Message(
         "the token is outdated: the shared keys of the nodes were replaced after it was created",
@@ -255,13 +256,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "token_refused": Message(
         "this token is unknown or already used",
-        cause="Each token lets one machine join. The answer is the same for unknown and for used tokens, so "
+        cause="Each token lets one machine join. The response is the same for unknown and for used tokens, so "
         "that nobody can find out tokens by trying.",
         remedy=_JOIN_AGAIN,
     ),
     "token_author_without_access": Message(
-        "this token has ended with the access of the person who made it",
-        cause="The certificate or password with which the token was made was revoked or replaced, or has expired.",
+        "this token was revoked with the access of the user who created it",
+        cause="The certificate or password with which the token was created was revoked or replaced, or has expired.",
         remedy=_JOIN_AGAIN,
     ),
     "token_revoked": Message(
@@ -293,7 +294,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "witness_outdated": Message(
         "{witness} is not the witness host of this cluster, and the shared keys have been replaced since it joined",
-        cause="When the shared keys are replaced, only the nodes and the present witness host get the new keys.",
+        cause="When the shared keys are replaced, only the nodes and the current witness host get the new keys.",
         remedy="to make the machine the witness host, run on it: quorate witness leave CLUSTER. Then join again "
         "with a new token",
         status=403,

@@ -19,19 +19,20 @@ PROBLEMS: Final[Messages] = {
         remedy="give the path of a complete backup",
     ),
     "backup_folder_missing": Message(
-        "{folder} is not a folder (267)",
-        cause="Quorate writes a backup only into a folder that exists, and checks this before it reads the database.",
-        remedy="create the folder, or give the path of another one",
+        "{folder} is not a directory (267)",
+        cause="Quorate writes a backup only into a directory that exists, and checks this before it reads the cluster "
+        "database.",
+        remedy="create the directory, or give the path of another one",
     ),
     "backup_folder_read_only": Message(
-        "you cannot write to folder {folder}",
-        cause="The user who runs the command has no write access to the folder.",
-        remedy="choose a folder that you can write to",
+        "you cannot write to directory {folder}",
+        cause="The user who runs the command has no write access to the directory.",
+        remedy="choose a directory that you can write to",
     ),
     "backup_incomplete": Message(
         "{kind} {name} is missing in the backup",
         cause="Another object in the backup needs the missing object. Somebody has changed the backup, or the "
-        "cluster was already damaged when the backup was made.",
+        "cluster was already damaged when the backup was created.",
         remedy="use another backup",
     ),
     "backup_newer": Message(
@@ -52,16 +53,16 @@ PROBLEMS: Final[Messages] = {
     "backup_not_written": Message(
         "backup {file} cannot be written: {problem}",
         cause="The disk may be full or read-only. No incomplete file remains, and existing files were not changed.",
-        remedy="free disk space, or write the backup to another folder",
+        remedy="free disk space, or write the backup to another directory",
     ),
     "backup_target_unfit": Message(
-        "{target} is neither a folder nor a file",
+        "{target} is neither a directory nor a file",
         cause="A backup cannot be written to a device, a pipe or a socket.",
-        remedy="write the backup to a folder or to a file",
+        remedy="write the backup to a directory or to a file",
     ),
     "backup_too_large": Message(
         "the backup has {objects} objects, but at most {most} can be restored",
-        cause="The limit protects the cluster from archives that somebody made to overload it.",
+        cause="The limit protects the cluster from archives that somebody crafted to overload it.",
         remedy="use another backup",
     ),
     "backup_unreadable": Message(
@@ -81,7 +82,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_not_kept": Message(
         "the change of revision {revision} cannot be reverted: it was too large to keep its values",
-        cause="The history keeps the former values of a change only up to a limit, because they fill the database.",
+        cause="The history keeps the previous values of a change only up to a limit, because they fill the cluster "
+        "database.",
         remedy="make the opposite change with a command, or restore a backup: quorate cluster restore FILE",
     ),
     "change_unknown": Message(
@@ -101,8 +103,8 @@ PROBLEMS: Final[Messages] = {
         remedy="use another backup",
     ),
     "checkpoint_not_kept": Message(
-        "the files of checkpoint {path} are missing: local copies of the database do not have them",
-        cause="The restore uses a local copy, and not a backup.",
+        "the files of checkpoint {path} are missing: snapshots of the cluster database do not have them",
+        cause="The restore uses a snapshot, and not a backup.",
         remedy="copy the files yourself to the node where the resource comes online first, or restore a backup",
     ),
     "checkpoint_sealed": Message(
@@ -113,19 +115,19 @@ PROBLEMS: Final[Messages] = {
     ),
     "cluster_node_up": Message(
         "the restore must be confirmed, because it also changes the other nodes: {nodes}",
-        cause="These nodes use the restored data at once, and their users may not know about the restore.",
+        cause="These nodes use the restored data immediately, and their users may not know about the restore.",
         remedy="check with --preview what the restore changes",
         status=409,
     ),
     "copy_missing": Message(
-        "this machine has no local copy of the cluster database: {file} does not exist",
-        cause="A node writes its local copy of the database while it runs in a cluster.",
-        remedy="show another local copy or a backup: quorate cluster show-copy --file FILE",
+        "this machine has no snapshot of the cluster database: {file} does not exist",
+        cause="A node writes its snapshot of the cluster database while it runs in a cluster.",
+        remedy="show another snapshot or a backup: quorate cluster show-copy --file FILE",
     ),
     "copy_time_damaged": Message(
-        "{file}: the time of the copy is not valid: {time}",
-        cause="Without the time, Quorate cannot say how old the copy is. The file was probably changed.",
-        remedy="use another copy",
+        "{file}: the time of the snapshot is not valid: {time}",
+        cause="Without the time, Quorate cannot say how old the snapshot is. The file was probably changed.",
+        remedy="use another snapshot",
     ),
     "deleted_since": Message(
         "{kind} {name} was deleted later ({changes})",
@@ -134,9 +136,9 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "fence_left_out": Message(
-        "fence device {device} is not restored: it cannot switch off any node of this cluster",
-        cause="All nodes that the device can switch off in the backup are missing in this cluster.",
-        remedy="if the device can switch off a node of this cluster, name the nodes that replace those of the "
+        "fence device {device} is not restored: it cannot power off any node of this cluster",
+        cause="All nodes that the device can power off in the backup are missing in this cluster.",
+        remedy="if the device can power off a node of this cluster, name the nodes that replace those of the "
         "backup: --map-node OLD=NEW",
     ),
     "group_did_not_stop": Message(
@@ -163,14 +165,14 @@ PROBLEMS: Final[Messages] = {
     ),
     "history_forgotten": Message(
         "revision {revision} is too old: its part of the history was deleted",
-        cause="The cluster deletes old history, so that the database does not grow without limit.",
+        cause="The cluster deletes old history, so that the cluster database does not grow without limit.",
         remedy="choose a change after revision {floor}. To keep more history in future, raise the cluster properties "
         "history_keep_days and history_keep_number",
     ),
     "history_start_missing": Message(
         "the field 'since' is missing",
         cause="The request compares the configurations at two times, and the field 'since' names the earlier "
-        "one. Without a later time, the present configuration is used.",
+        "one. Without a later time, the current configuration is used.",
         remedy="set 'since' to a revision or to the id of a change: quorate history list shows both",
     ),
     "later_change_lost": Message(
@@ -233,13 +235,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "pass_phrase_unusable": Message(
         "the pass phrase cannot be used: {problem}",
-        cause="Quorate makes the key for the secrets from the pass phrase and from data in the archive. These "
+        cause="Quorate derives the key for the secrets from the pass phrase and from data in the archive. These "
         "data in the archive are damaged.",
         remedy="use another backup, or restore it without its secrets",
     ),
     "pass_phrase_wrong": Message(
         "{secret} cannot be decrypted with this pass phrase: {problem}",
-        cause="The backup was made with another pass phrase, or it is damaged.",
+        cause="The backup was created with another pass phrase, or it is damaged.",
         remedy="give the pass phrase of the backup. Without a pass phrase, the secrets are not restored",
     ),
     "resource_type_form": Message(
@@ -260,11 +262,11 @@ PROBLEMS: Final[Messages] = {
     ),
     "revision_unknown": Message(
         "there is no revision {revision} yet",
-        cause="Each change of the cluster database makes a new revision.",
+        cause="Each change of the cluster database creates a new revision.",
         remedy="give a revision of at most {newest}, which is the newest one",
     ),
     "secret_kept": Message(
-        "{secret} keeps its present value",
+        "{secret} keeps its current value",
         cause="The value in the backup was not read, because the pass phrase is missing, or the backup has no secrets.",
         remedy="if the backup has another value, set that value again: {command}",
     ),

@@ -10,10 +10,10 @@ _NEW_CERTIFICATE: Final = "an administrator can issue a new certificate: quorate
 
 PROBLEMS: Final[Messages] = {
     "authorities_expire": Message(
-        "the certificate authorities of the cluster expire on {at}",
-        cause="After this day, nodes and users could not connect any more. The authorities must be replaced some years "
-        "earlier, because the certificates that they have signed end with them.",
-        remedy="replace the authorities; the groups continue to run: quorate cluster replace-keys --wait",
+        "the CA certificates of the cluster expire on {at}",
+        cause="After this day, nodes and users could not connect any more. The CAs must be replaced some years "
+        "earlier, because the certificates that they have signed expire with them.",
+        remedy="replace the CAs; the groups continue to run: quorate cluster replace-keys --wait",
     ),
     "certificate_days": Message(
         "a certificate cannot be valid for {days} days",
@@ -98,7 +98,7 @@ PROBLEMS: Final[Messages] = {
     "fence_agent_form": Message(
         "{agent} is not a valid name of a fence agent",
         cause="Fence agents are programs of the package fence-agents. Their names begin with fence_.",
-        remedy="give the name of the program without its folder, for example fence_ipmilan",
+        remedy="give the name of the program without its directory, for example fence_ipmilan",
     ),
     "fence_agent_no_proof": Message(
         "{agent} can report success while the node still runs",
@@ -108,7 +108,7 @@ PROBLEMS: Final[Messages] = {
         "reservation=required for its resource",
     ),
     "fence_agent_missing": Message(
-        "the fence agent {agent} is not installed on the node that answers this request",
+        "the fence agent {agent} is not installed on the node that handles this request",
         cause="The device was created, but this node cannot use it yet. Other nodes were not checked.",
         remedy="install the package fence-agents on every node, because any node may have to fence another",
     ),
@@ -140,13 +140,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "fence_plug_form": Message(
         "{plug} is not a valid plug",
-        cause="The plug tells the fence device which machine to switch off.",
+        cause="The plug tells the fence device which machine to power off.",
         remedy="give one line: the plug number or machine name on the device; if the device has neither, the "
         "name of the node",
     ),
     "fence_call_failed": Message(
-        "fence device {device} did not switch {node!n} off: {why}",
-        cause="The fence agent has failed, or has not answered in time. The machine may still run.",
+        "fence device {device} did not power off {node!n}: {why}",
+        cause="The fence agent has failed, or has not responded in time. The machine may still run.",
         remedy="test the device: quorate fence test {device!q}",
     ),
     "fence_of_own_node": Message(
@@ -155,9 +155,9 @@ PROBLEMS: Final[Messages] = {
         remedy="run the command on another node",
     ),
     "fence_without_device": Message(
-        "no fence device can switch {node!n} off",
-        cause="A fence device names the nodes that it can switch off.",
-        remedy="create one with quorate fence create; or switch the machine off yourself. To test a failover, use: "
+        "no fence device can power off {node!n}",
+        cause="A fence device names the nodes that it can power off.",
+        remedy="create one with quorate fence create; or power off the machine yourself. To test a failover, use: "
         "quorate drill kill {node!q}",
     ),
     "fence_secret_unreadable": Message(
@@ -178,7 +178,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "groups_restart_with_new_keys": Message(
         "the groups on {node!n} may be interrupted for some seconds, because no other node is up",
-        cause="All nodes get new shared keys. The database member of each node must restart for that. If another node "
+        cause="All nodes get new shared keys. The etcd member of each node must restart for that. If another node "
         "is up, it renews the lease of the node meanwhile. A node that is alone takes a longer lease instead, "
         "but this node has not done so. It may run version 1.0.",
         remedy="if the groups must not be interrupted, first start another node",
@@ -202,7 +202,7 @@ PROBLEMS: Final[Messages] = {
         "the keys that all nodes share are being replaced: step {step} of 3 ({place})",
         cause="An administrator requested new keys, or a node was evicted. The groups continue to run while the "
         "keys are replaced.",
-        remedy="wait; if the step does not end, see the log of the service on the named node",
+        remedy="wait; if the step does not end, see the log of the daemon on the named node",
     ),
     "level_would_rise": Message(
         "the functional level would rise from {level} to {target}; nodes of release {level} could not take part",
@@ -216,7 +216,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "name_being_published": Message(
         "the new name is stored; clients can use {names} within a few seconds",
-        cause="The DNS names of the cluster follow its name. Clients that remember the former name cannot use it any "
+        cause="The DNS names of the cluster follow its name. Clients that remember the previous name cannot use it any "
         "more.",
         remedy="if `quorate status` reports that DNS refuses the new name, allow it on the DNS server",
     ),
@@ -263,7 +263,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_still_up": Message(
         "{node!n} has not left the cluster yet, so its groups may still run",
-        cause="The command stopped waiting, because its time was over. The node continues to stop.",
+        cause="The command stopped waiting, because it timed out. The node continues to stop.",
         remedy="check on the machine of this node if it still runs: quorate node state",
     ),
     "not_own_certificate": Message(
@@ -301,8 +301,8 @@ PROBLEMS: Final[Messages] = {
     "site_certificate_expires": Message(
         "the site's certificate at the cluster's own address expires at {at}",
         cause="An administrator gave this certificate, so the cluster does not renew it.",
-        remedy="give a new one: quorate cluster set-certificate CERTIFICATE KEY; or let the cluster make one: quorate "
-        "cluster set-certificate --automatic",
+        remedy="give a new one: quorate cluster set-certificate CERTIFICATE KEY; or let the cluster create one: "
+        "quorate cluster set-certificate --automatic",
     ),
     "site_certificate_known": Message(
         "an evicted machine knows the private key of the site's certificate",
@@ -334,12 +334,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "lease_too_short": Message(
         "a lease of {value} ms is too short for profile {profile}",
-        cause="The lease must outlast several elections of the database. Otherwise healthy resources would stop.",
+        cause="The lease must outlast several elections of the cluster database. Otherwise healthy resources would "
+        "stop.",
         remedy="set lease_ms to at least {least_ms}, or to 0 for the lease of the profile",
     ),
     "takeover_changes": Message(
         "the takeover of a lost node's groups then takes up to {new} s instead of {former} s",
-        cause="Other nodes wait for the end of the lease of a lost node. The change stops and moves no group.",
+        cause="Other nodes wait until the lease of a lost node expires. The change stops and moves no group.",
         remedy="see the timings in force: quorate status",
     ),
     "timings_impossible": Message(

@@ -37,7 +37,7 @@ PROBLEMS: Final[Messages] = {
     "group_in_other_set": Message(
         "group {group} is already in group set {set}",
         cause="A group can be in one group set only.",
-        remedy="remove the group from its present group set first",
+        remedy="remove the group from its current group set first",
     ),
     "group_leaves_node": Message(
         "group {group} is leaving {node!n}",
@@ -115,7 +115,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "primary_not_running": Message(
         "the database of group {group} has no running primary",
-        cause="A replica follows the primary and gets its copy from it. The group is stopped, has failed, or moves.",
+        cause="A replica follows the primary and resyncs from it. The group is stopped, has failed, or moves.",
         remedy="see why: quorate explain group {group!q}",
     ),
     "node_without_replica": Message(
@@ -130,28 +130,29 @@ PROBLEMS: Final[Messages] = {
     ),
     "replica_node_down": Message(
         "{node!n} is down, so its replica of group {group} does not run",
-        cause="A replica runs only while its node is up. It then starts with the present settings.",
+        cause="A replica runs only while its node is up. It then starts with the current settings.",
         remedy="{steps:start the node}",
     ),
     "replica_gets_copy": Message(
-        "the replica of group {group} on {node!n} is getting a new copy",
-        cause="The replica has no whole copy yet. It then starts with the present settings.",
-        remedy="wait until the replica is complete: quorate replica list {group!q}",
+        "the replica of group {group} on {node!n} is being resynced",
+        cause="The replica does not have all data yet. It then starts with the current settings.",
+        remedy="wait until the replica is in sync: quorate replica list {group!q}",
     ),
     "replica_copy_fails": Message(
-        "the replica of group {group} on {node!n} cannot get its new copy: {why}",
+        "the replica of group {group} on {node!n} cannot be resynced: {why}",
         cause="The last attempts to copy the data have failed. The primary is not affected.",
         remedy="correct the cause; the node tries again by itself within 5 minutes: quorate replica list {group!q}",
     ),
     "rebuild_replaces_data": Message(
-        "the data of group {group} on {node!n} would be deleted, and replaced by a new copy from the primary",
-        cause="This is the preview of a rebuild. Until the copy is complete, the group cannot fail over to this node.",
+        "the data of group {group} on {node!n} would be deleted, and resynced from the primary",
+        cause="This is the preview of a rebuild. Until the replica is in sync, the group cannot fail over to this "
+        "node.",
     ),
     "rebuild_of_last_replica": Message(
-        "group {group} has no working replica besides {node!n}; during the copy, only the primary has all data",
-        cause="The other replicas are down, stalled or incomplete, or there are none. If the primary is lost during "
-        "the copy, no node can take over without a loss.",
-        remedy="keep the primary running until the copy is complete: quorate replica list {group!q}",
+        "group {group} has no working replica besides {node!n}; during the rebuild, only the primary has all data",
+        cause="The other replicas are down, stalled or not in sync, or there are none. If the primary is lost during "
+        "the rebuild, no node can take over without a loss.",
+        remedy="keep the primary running until the replica is in sync: quorate replica list {group!q}",
     ),
     "restart_with_stalled_replica": Message(
         "the replicas of group {group} were not restarted, because the one on {node!n} is stalled: {why}",
@@ -160,13 +161,13 @@ PROBLEMS: Final[Messages] = {
         "--wait",
     ),
     "restart_unfinished": Message(
-        "the {step:STEP} goes on in the cluster, but no further step of the restart of group {group} will begin",
-        cause="The command was interrupted, or its time was over. The command starts each step, not the cluster.",
+        "the {step:STEP} continues in the cluster, but no further step of the restart of group {group} will begin",
+        cause="The command was interrupted, or it timed out. The command starts each step, not the cluster.",
         remedy="{steps:wait until this step has ended, then run the commands for the remaining steps}",
     ),
     "replica_request_goes_on": Message(
-        "the cluster goes on with the replica on {node!n}; now it is {state}",
-        cause="The time of the command was over before the replica had restarted, or had its new copy.",
+        "the cluster continues with the replica on {node!n}; now it is {state}",
+        cause="The command timed out before the replica had restarted, or had finished its resync.",
         remedy="see how far it is: quorate replica list {group!q}",
     ),
     "replica_request_interrupted": Message(
@@ -179,15 +180,15 @@ PROBLEMS: Final[Messages] = {
         cause="The problem can matter for a move. For example, logical slots may exist only on this primary.",
     ),
     "rebuild_stops_commits": Message(
-        "commits in group {group} would wait until {node!n} has its new copy",
+        "commits in group {group} would wait until {node!n} is resynced",
         cause="Without this replica, fewer replicas follow than the property `required_standbys` demands. "
         "A replica that somebody restarts or rebuilds does not count.",
-        remedy="wait until another replica is complete, or allow fewer copies meanwhile: "
+        remedy="wait until another replica is in sync, or require fewer replicas meanwhile: "
         "quorate resource set {resource!q} required_standbys={left}",
     ),
     "replica_keeps_settings": Message(
         "the restart on {node!n} has failed: {why}",
-        cause="The server did not start with the new settings, so it has started with its former ones.",
+        cause="The server did not start with the new settings, so it has started with its previous ones.",
         remedy="correct the settings, and repeat the command; see the replicas: quorate replica list {group!q}",
     ),
     "replica_not_back": Message(
@@ -216,13 +217,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "operation_cannot_be_cancelled": Message(
         "operation {id} of {node!n} cannot be cancelled",
-        cause="The node replaces its member of the cluster database, or continues with the installed version.",
+        cause="The node replaces its etcd member, or continues with the installed version.",
         remedy="wait until the operation has ended: quorate operation list",
         status=409,
     ),
     "operation_not_under_way": Message(
         "no operation with the id {id} is under way",
-        cause="The operation has ended, or the id belongs to a change that took effect at once.",
+        cause="The operation has ended, or the id belongs to a change that took effect immediately.",
         remedy="see which operations are under way: quorate operation list",
         status=409,
     ),
@@ -256,20 +257,20 @@ PROBLEMS: Final[Messages] = {
     ),
     "no_loss_to_accept": Message(
         "group {group} does not wait for missing replicas, so there is no loss to accept",
-        cause="`--accept-loss` is only for a group whose replicas have answered, but may lack acknowledged changes.",
+        cause="`--accept-loss` is only for a group whose replicas have responded, but may lack acknowledged changes.",
         remedy="see what the group waits for: quorate explain group {group!q}",
         status=409,
     ),
     "no_replica_answered": Message(
-        "no replica of group {group} has answered",
-        cause="The cluster goes on with the newest replica that has answered.",
+        "no replica of group {group} has responded",
+        cause="The cluster continues with the newest replica that has responded.",
         remedy="start a node that has a replica, and check that the disk with its data is mounted; `quorate explain "
         "group {group!q}` names the nodes",
     ),
     "former_primary_may_run": Message(
-        "nothing proves that the former primary of group {group} on {node!n} has ended",
-        cause="The node is only silent. If it wakes up, its primary could acknowledge more changes, and all of them "
-        "would be lost.",
+        "nothing proves that the previous primary of group {group} on {node!n} has stopped",
+        cause="The node is only unreachable. If it wakes up, its primary could acknowledge more changes, and all of "
+        "them would be lost.",
         remedy="start {node!n}; or, if its machine is certainly off: quorate node confirm-off {node!q}, and then "
         "repeat this command",
         status=409,
@@ -297,12 +298,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "repository_not_confirmed": Message(
         "the answer was not the name of group {group}, so the repository keeps its writer",
-        cause="The command asks before it ends the backups of another resource.",
+        cause="The command asks before it stops the backups of another resource.",
         remedy="run the command again, and type the name; or add `--yes`",
     ),
     "restore_needs_care": Message(
         "{why}",
-        cause="Another copy of the database writes to the same repository, or may have written to it.",
+        cause="Another instance of the database writes to the same repository, or may have written to it.",
         remedy="check the restored rows before your application uses them",
     ),
     "commits_not_archived": Message(
@@ -312,7 +313,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "restore_not_finished": Message(
         "the restore is not finished, and group {group} may be stopped",
-        cause="The command has ended after it began to stop the group. No data were deleted.",
+        cause="The command exited after it began to stop the group. No data were deleted.",
         remedy="see `quorate status`; to finish the restore, run: {commands}",
     ),
     "database_job_failed": Message(

@@ -29,7 +29,7 @@ PROBLEMS: Final[Messages] = {
         cause="A check moves a group only to a node that passes it. If the script asks for a service that runs only "
         "beside the address, no other node passes.",
         remedy="check the user and the script. If the script checks a service, consider making this service a "
-        "resource, in a group with copies or beside the address",
+        "resource, in a cloned group or beside the address",
     ),
     "import_circle": Message(
         "{name} was not carried over for {first} and {then}, because they would wait for each other",
@@ -55,9 +55,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_copies": Message(
         "{name} runs on several nodes at the same time, and was not carried over",
-        cause="A clone becomes a group with copies only if all its copies are equal, and if this machine has its types "
-        "and they allow copies. Bundles, Galera and cluster file systems have no equal.",
-        remedy="if it is only a program, add its systemd unit to a group with copies; if one copy is enough, add it as "
+        cause="A clone becomes a cloned group only if all its instances are equal, and if this machine has its types "
+        "and they allow instances. Bundles, Galera and cluster file systems have no equal.",
+        remedy="if it is only a program, add its systemd unit to a cloned group; if one instance is enough, add it as "
         "a resource. Do not start groups that need a cluster file system",
     ),
     "import_disk_nodes": Message(
@@ -79,14 +79,14 @@ PROBLEMS: Final[Messages] = {
         remedy="check promotable, promoted-max and drbd_resource. Do not start groups that need two primaries",
     ),
     "import_drbd_outdated": Message(
-        "DRBD has made {name}, because only the node that it names has the newest data",
-        cause="DRBD adds this constraint when it loses its peer, and removes it after the next copy.",
+        "DRBD has created {name}, because only the node that it names has the newest data",
+        cause="DRBD adds this constraint when it loses its peer, and removes it after the next resync.",
         remedy="let both sides become UpToDate first, or set take_over_from to this node",
     ),
     "import_several_disks": Message(
         "group {group} uses more devices of DRBD than the one of resource {name}",
         cause="A group can have one Replicated Disk, and that has one volume.",
-        remedy="put the data on one device, or make a group for each device",
+        remedy="put the data on one device, or create a group for each device",
     ),
     "import_domain": Message(
         "virtual machine {name} got the name {domain}, which is only the name of its file",
@@ -122,21 +122,21 @@ PROBLEMS: Final[Messages] = {
         remedy="use a device that switches the power, a watchdog, or the property reservation of file_system",
     ),
     "import_fence_no_power": Message(
-        "fence device {name} was not carried over, because {agent} does not switch a machine off",
+        "fence device {name} was not carried over, because {agent} does not power off a machine",
         cause="The agent only waits for a crash dump, tests something, or closes a port of a switch. Quorate takes the "
         "success of a device as proof that the node is off.",
         remedy="use a device that switches the power, or a watchdog. Such a device can interrupt a crash dump",
     ),
     "import_fence_off": Message(
         "fence device {name} was not carried over, because Pacemaker does not use it",
-        cause="The device is stopped, or the options of the cluster switch fencing off. Quorate would use every "
+        cause="The device is stopped, or the options of the cluster disable fencing. Quorate would use every "
         "device in the file.",
         remedy="if you want the device, create it and test it: quorate fence create NAME --agent AGENT ...",
     ),
     "import_fence_plugs": Message(
         "fence device {name} was not carried over, because the file does not say clearly which plug belongs to "
         "which node",
-        cause="Without pcmk_host_list or pcmk_host_map, Pacemaker asks the device. A guessed plug could switch off "
+        cause="Without pcmk_host_list or pcmk_host_map, Pacemaker asks the device. A guessed plug could power off "
         "the wrong machine.",
         remedy="add pcmk_host_map=NODE:PLUG to the device and import again, or create the device: quorate fence create "
         "{name!q} --agent {agent} --node NODE=PLUG",
@@ -153,7 +153,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_group_order": Message(
         "{name} is weaker or stricter now: group {group} waits for group {other} when it starts, and does nothing else",
-        cause="A group waits for the other one until group_dependency_timeout_s is over, and then starts anyway. It "
+        cause="A group waits for the other one until group_dependency_timeout_s has passed, and then starts anyway. It "
         "does not stop or restart with the other group.",
         remedy="if {group} cannot work without {other}, put their resources into one group, with depends_on",
     ),
@@ -164,8 +164,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_init_script": Message(
         "resource {name} uses the systemd unit {unit} instead of the service {script}",
-        cause="Quorate does not run init scripts. systemd makes a unit for each of them, but does not call its status "
-        "action.",
+        cause="Quorate does not run init scripts. systemd generates a unit for each of them, but does not call its "
+        "status action.",
         remedy="check on each node that the unit exists and knows its process: systemctl status {unit!q}",
     ),
     "import_mac_address": Message(
@@ -181,7 +181,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_majority": Message(
         "the addresses will run only while a majority of the nodes is up",
-        cause="With keepalived, the last machine takes the addresses, even if it is only cut off from the others.",
+        cause="With keepalived, the last machine takes the addresses, even if it is only partitioned from the others.",
         remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
     ),
     "import_migration": Message(
@@ -197,8 +197,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_monitor_limit": Message(
         "the timeout of the monitor operation of resource {name} was not carried over",
-        cause="Only OCF agents have a time limit for monitor. The other types make their health checks themselves.",
-        remedy="usually nothing is necessary. To check the service with a time limit, add health_check and "
+        cause="Only OCF agents have a timeout for monitor. The other types run their health checks themselves.",
+        remedy="usually nothing is necessary. To check the service with a timeout, add health_check and "
         "health_check_timeout_ms",
     ),
     "import_mount_options": Message(
@@ -251,14 +251,14 @@ PROBLEMS: Final[Messages] = {
     "import_parameter": Message(
         "{parameter} of resource {name} was not carried over, because the type {type} has no such property",
         cause="Pacemaker passes every parameter to an agent. Quorate accepts only those that the agent declares.",
-        remedy="look for the present name of the parameter: quorate type show {type!q}",
+        remedy="look for the current name of the parameter: quorate type show {type!q}",
     ),
     "import_postgresql": Message(
         "resource {name} uses the type PostgreSQL, which does not read postgresql.conf and pg_hba.conf, and "
         "needs version 15",
         cause="The type replaces the agent, and manages the replication itself.",
         remedy="set access, settings and preload, and check data_folder. Until the group is online, let the node of "
-        "the present primary be the only possible owner",
+        "the current primary be the only possible owner",
     ),
     "import_priorities": Message(
         "the best machine for {name} is not in the file",
@@ -267,7 +267,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_proof_needed": Message(
         "Pacemaker did not fence, but some groups may wait for proof that a lost node is off",
-        cause="Disks, virtual machines, and some units and agents can go on when the lease of their node is over.",
+        cause="Disks, virtual machines, and some units and agents can stay active after the lease of their node has "
+        "expired.",
         remedy="add fence devices or watchdogs. This command names the groups that need them: quorate status",
     ),
     "import_property_missing": Message(
@@ -281,9 +282,9 @@ PROBLEMS: Final[Messages] = {
         remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
     ),
     "import_ping": Message(
-        "{name} has become the check {check}: one answer is enough, and the group keeps running if no node gets one",
-        cause="Pacemaker counts the hosts that answer, and can stop a resource everywhere. A check only moves groups.",
-        remedy="if all hosts must answer, make one check for each host",
+        "{name} has become the check {check}: one response is enough, and the group keeps running if no node gets one",
+        cause="Pacemaker counts the hosts that respond, and can stop a resource everywhere. A check only moves groups.",
+        remedy="if all hosts must respond, create one check for each host",
     ),
     "import_ping_names": Message(
         "{name} was not carried over, because its host_list is not a list of IP addresses",
@@ -312,7 +313,7 @@ PROBLEMS: Final[Messages] = {
         "ADDRESS",
     ),
     "import_redis": Message(
-        "resource {name} uses the type Redis, which does not read redis.conf or the present data, and needs a password",
+        "resource {name} uses the type Redis, which does not read redis.conf or the current data, and needs a password",
         cause="The type replaces the agent, because it knows how old each replica is. A failover can still lose the "
         "newest changes.",
         remedy="set settings, and copy the data. To keep the agent and its files instead, write the type "
@@ -384,8 +385,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_unfenced": Message(
         "Pacemaker fenced a lost node before a failover, but no fence device was carried over for {nodes}",
-        cause="Without a device, groups start elsewhere when the lease is over. Groups with disks, for example, wait "
-        "for a watchdog or a person.",
+        cause="Without a device, groups start elsewhere when the lease has expired. Groups with disks, for example, "
+        "wait for a watchdog or a person.",
         remedy="add fence devices, and give groups that must wait for them required_proof: fenced",
     ),
     "import_value": Message(
@@ -411,7 +412,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_witness": Message(
         "this cluster has two nodes: without a witness, the loss of one node can stop all groups",
-        cause="Corosync can let one of two nodes go on alone. Quorate always needs a majority.",
+        cause="Corosync can let one of two nodes continue alone. Quorate always needs a majority.",
         remedy="add a witness: docs/howto/witness.md",
     ),
 }

@@ -8,15 +8,15 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "check_needs_root": Message(
-        "this user cannot make the machine on which the resource type {type} would run",
-        cause="With --lab, the type runs on a machine of a lab with its own network and processes. Only root can make "
-        "such a machine, and control groups of version 2 must be mounted.",
+        "this user cannot create the machine on which the resource type {type} would run",
+        cause="With --lab, the type runs on a machine of a lab with its own network and processes. Only root can "
+        "create such a machine, and cgroup v2 must be mounted.",
         remedy="run the command with sudo and outside a container, or without --lab",
     ),
     "control_groups_missing": Message(
-        "control groups of version 2 are not mounted, or not writable",
-        cause="A lab with namespaces keeps the processes of each machine in a control group.",
-        remedy="mount control groups of version 2, or create the lab without namespaces: quorate lab up --loopback",
+        "cgroup v2 is not mounted, or not writable",
+        cause="A lab with namespaces keeps the processes of each machine in a cgroup.",
+        remedy="mount cgroup v2, or create the lab without namespaces: quorate lab up --loopback",
     ),
     "demo_without_namespaces": Message(
         "the demo with services cannot start machines with systemd, because {reason}",
@@ -25,14 +25,14 @@ PROBLEMS: Final[Messages] = {
         remedy="run it with sudo on a Linux host or VM. To see a failover here, run: ./demo",
     ),
     "folder_is_no_lab": Message(
-        "folder {folder} is not a lab, because it has no file {file}; nothing was deleted",
-        cause="The command deletes only folders that a lab has created.",
+        "directory {folder} is not a lab, because it has no file {file}; nothing was deleted",
+        cause="The command deletes only directories that a lab has created.",
         remedy="check the name of the lab and the variable QUORATE_LAB",
     ),
     "lab_busy": Message(
         "another command has used the lab in {folder} for {limit_s} s",
         cause="Only one command at a time can change a lab.",
-        remedy="wait until the other command has ended, then try again",
+        remedy="wait until the other command has finished, then try again",
     ),
     "lab_command_failed": Message(
         "{command} failed on {machine}: {problem}",
@@ -46,23 +46,23 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_exists": Message(
         "there is already a lab in {folder}",
-        cause="Each lab has its own folder.",
+        cause="Each lab has its own directory.",
         remedy="delete the lab first: quorate lab down --name {lab!q}. Or choose another name with --name",
     ),
     "lab_folder_hidden": Message(
-        "folder {folder} cannot be used for a lab",
-        cause="Each machine of a lab has its own version of some system folders, and would not see the folder of the "
-        "lab there.",
-        remedy="set QUORATE_LAB to a folder outside of {hidden}",
+        "directory {folder} cannot be used for a lab",
+        cause="Each machine of a lab has its own version of some system directories, and would not see the directory "
+        "of the lab there.",
+        remedy="set QUORATE_LAB to a directory outside of {hidden}",
     ),
     "lab_folder_in_use": Message(
-        "folder {folder} exists already, and it is not a lab",
-        cause="A lab is created only in a new folder, because the whole folder is deleted with the lab.",
-        remedy="set QUORATE_LAB to a folder that does not exist",
+        "directory {folder} exists already, and it is not a lab",
+        cause="A lab is created only in a new directory, because the whole directory is deleted with the lab.",
+        remedy="set QUORATE_LAB to a directory that does not exist",
     ),
     "lab_image_failed": Message(
-        "the image for virtual machines cannot be made: {problem}",
-        cause="A script in the source tree makes the image from Debian's packages, and installs Quorate there.",
+        "the image for virtual machines cannot be built: {problem}",
+        cause="A script in the source tree builds the image from Debian's packages, and installs Quorate there.",
         remedy="run the command from a source tree on Debian, after: scripts/setup etcd namespaces qemu",
     ),
     "lab_incomplete": Message(
@@ -77,19 +77,19 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_name_form": Message(
         "{name} is not a valid name for a lab",
-        cause="The name becomes a part of the names of folders and control groups.",
+        cause="The name becomes a part of the names of directories and cgroups.",
         remedy="use at most 20 characters (a-z, 0-9 and -), and begin with a letter",
     ),
     "lab_not_deleted": Message(
         "the lab in {folder} could not be deleted completely: {problems}",
-        cause="The kernel has not ended all processes of the lab, for example because they wait for a disk.",
+        cause="The kernel has not killed all processes of the lab, for example because they wait for a disk.",
         remedy="wait 10 s, then run the same command again",
     ),
     "lab_of_other_user": Message(
-        "folder {folder} belongs to another user, or another user can replace it",
-        cause="The commands for a lab run programs in the processes that this folder names. Another user could run "
+        "directory {folder} belongs to another user, or another user can replace it",
+        cause="The commands for a lab run programs in the processes that this directory names. Another user could run "
         "programs with your rights.",
-        remedy="use the lab as the user who created it; if nobody needs the folder, delete it as root",
+        remedy="use the lab as the user who created it; if nobody needs the directory, delete it as root",
     ),
     "check_client_failed": Message(
         "the command of {option:--write} does not work: {problem}",
@@ -98,11 +98,11 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_program_failed": Message(
         "{command} failed: {problem}",
-        cause="The lab uses the programs ip, nft and mount to build its networks and folders.",
+        cause="The lab uses the programs ip, nft and mount to build its networks and directories.",
         remedy="check that the packages iproute2 and nftables are installed, and that the kernel supports the command",
     ),
     "lab_silent": Message(
-        "no node of the lab answers quorate {command}: {problems}",
+        "no node of the lab responds to quorate {command}: {problems}",
         cause="All nodes of the lab are off or frozen, or the command fails on each of them.",
         remedy="see the state of the nodes: quorate lab status",
     ),
@@ -123,17 +123,17 @@ PROBLEMS: Final[Messages] = {
     ),
     "lab_without_namespaces": Message(
         "a lab without namespaces has no {missing}",
-        cause="Without namespaces, all nodes share the networks and folders of this computer.",
+        cause="Without namespaces, all nodes share the networks and directories of this computer.",
         remedy="create the lab as root, on a host or in a privileged container: quorate lab up",
     ),
     "lab_needs_client": Message(
-        "the client of a lab with virtual machines cannot be switched off or frozen",
+        "the client of a lab with virtual machines cannot be powered off or frozen",
         cause="All commands of the lab reach the virtual machines through the client.",
         remedy="disconnect the client instead: quorate lab cut client others",
     ),
     "lab_without_shared_folder": Message(
-        "a lab with virtual machines has no shared folder",
-        cause="Each virtual machine has its own kernel, so the locks of a shared folder would not reach the others.",
+        "a lab with virtual machines has no shared directory",
+        cause="Each virtual machine has its own kernel, so the locks of a shared directory would not reach the others.",
         remedy="leave out --quorum, and let one of the machines offer storage with NFS or iSCSI",
     ),
     "lab_without_virtual_machines": Message(
@@ -147,9 +147,9 @@ PROBLEMS: Final[Messages] = {
         remedy="if the computer is busy, create the lab with a larger --slow. Its console has last shown: {console}",
     ),
     "machine_already_on": Message(
-        "{machine} is already switched on",
-        cause="Only a machine that is off can be switched on.",
-        remedy="to restart the machine, switch it off first: quorate lab power-off {machine}",
+        "{machine} is already powered on",
+        cause="Only a machine that is off can be powered on.",
+        remedy="to restart the machine, power it off first: quorate lab power-off {machine}",
     ),
     "machine_already_frozen": Message(
         "{machine} is already frozen",
@@ -163,18 +163,18 @@ PROBLEMS: Final[Messages] = {
     ),
     "machine_not_killed": Message(
         "processes of {machine} cannot be killed: {processes}",
-        cause="A process that waits in the kernel, for example for a disk, ends only when the wait is over.",
-        remedy="wait until these processes have ended, then run the same command again",
+        cause="A process that waits in the kernel, for example for a disk, exits only when the wait is over.",
+        remedy="wait until these processes have exited, then run the same command again",
     ),
     "machine_not_started": Message(
         "{machine} cannot be started: {problem}",
-        cause="The first process of the machine could not create its namespaces or mount its disk.",
+        cause="The init process of the machine could not create its namespaces or mount its disk.",
         remedy="check that the kernel allows namespaces and loop devices, and that mkfs.ext4 is installed",
     ),
     "machine_off": Message(
-        "{machine} is switched off",
+        "{machine} is powered off",
         cause="A machine without power runs no commands.",
-        remedy="switch the machine on first: quorate lab power-on {machine}",
+        remedy="power on the machine first: quorate lab power-on {machine}",
     ),
     "machine_frozen": Message(
         "{machine} is frozen, so no command can run on it",
@@ -188,17 +188,17 @@ PROBLEMS: Final[Messages] = {
     ),
     "process_missing": Message(
         "{machine} runs no {processes}",
-        cause="The process has ended, or the machine never had such a process.",
+        cause="The process has exited, or the machine never had such a process.",
         remedy="see the processes of each node: quorate lab status",
     ),
     "prober_failed": Message(
-        "the prober ended with exit status {status}, so its record {file} is not reliable",
-        cause="The prober measures how long a service does not answer. It has printed the reason for its end.",
+        "the prober exited with status {status}, so its record {file} is not reliable",
+        cause="The prober measures how long a service does not respond. It has printed why it exited.",
         remedy="run the demo or the benchmark again",
     ),
     "prober_silent": Message(
         "the prober does not write its record {file}",
-        cause="The prober measures how long a service does not answer. It could not start, or the disk is full.",
+        cause="The prober measures how long a service does not respond. It could not start, or the disk is full.",
         remedy="free disk space, then run the demo or the benchmark again",
     ),
 }

@@ -1,4 +1,4 @@
-"""Messages about nodes: joining the cluster, states, drains, evictions, and members of the database."""
+"""Messages about nodes: joining the cluster, states, drains, evictions, and etcd members."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.model.messages.message import Message, Messages
 PROBLEMS: Final[Messages] = {
     "add_evict_delay": Message(
         "{node!n} was evicted at {at}; the next machine can join in {seconds} s (add_evict_delay_s is {delay} s)",
-        cause="After an eviction, the members of the database and their votes need some time to settle.",
+        cause="After an eviction, the etcd members and their votes need some time to settle.",
         remedy="wait, or try again later; the token stays valid until it expires",
         status=409,
     ),
@@ -31,8 +31,8 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "drill_fences_node": Message(
-        "a fence device would switch {node!n} off during the drill",
-        cause="The other nodes fence a node that is silent, and the machine could stay off.",
+        "a fence device would power off {node!n} during the drill",
+        cause="The other nodes fence a node that is unreachable, and the machine could stay off.",
         remedy="use quorate drill drain {node!q} instead; test the device with quorate fence test",
     ),
     "drill_group_not_online": Message(
@@ -136,13 +136,14 @@ PROBLEMS: Final[Messages] = {
         remedy="let another node vote first: quorate node set NODE weight=1",
     ),
     "member_rebuilt": Message(
-        "the database member of {node!n} is being rebuilt",
-        cause="The member gets a copy of all data from the other members. The old data are kept in a renamed folder.",
+        "the etcd member of {node!n} is being rebuilt",
+        cause="The member gets a copy of all data from the other members. The old data are kept in a renamed "
+        "directory.",
         remedy="wait; the member votes again when it has all data",
     ),
     "member_serves": Message(
-        "the database member of {node!n} works, so it is not rebuilt",
-        cause="While a member is rebuilt, the database has one vote less. Therefore only members that do not "
+        "the etcd member of {node!n} works, so it is not rebuilt",
+        cause="While a member is rebuilt, the cluster database has one vote less. Therefore only members that do not "
         "work are rebuilt.",
         remedy="no action is needed; see quorate status",
         status=409,
@@ -211,7 +212,7 @@ PROBLEMS: Final[Messages] = {
     "node_claimed_twice": Message(
         "two machines use the identity of {node!n}: one is a clone or an old copy of the other",
         cause="A virtual machine was cloned, or restored from a snapshot, while the original still runs.",
-        remedy="switch the copy off; to use the copy as a new node, run `quorate node cleanup --yes` on it, "
+        remedy="power off the copy; to use the copy as a new node, run `quorate node cleanup --yes` on it, "
         "then join the cluster",
     ),
     "node_down": Message(
@@ -228,13 +229,13 @@ PROBLEMS: Final[Messages] = {
     "node_is_alive": Message(
         "{node!n} is not off: it reaches the cluster database, but its heartbeats do not arrive",
         cause="A firewall or a fault of the network blocks the heartbeats. The groups of the node still run.",
-        remedy="open UDP port {port}; if you have just switched the node off, try again in a few seconds",
+        remedy="open UDP port {port}; if you have just powered off the node, try again in a few seconds",
         status=409,
     ),
     "node_is_heard": Message(
         "{node!n} is not off: its heartbeats arrive at other nodes",
         cause="If a node that still runs were confirmed to be off, its groups could run twice.",
-        remedy="check which machine you mean, and switch its power off first; if you have just switched it off, "
+        remedy="check which machine you mean, and power it off first; if you have just done so, "
         "try again in some seconds",
         status=409,
     ),
@@ -246,13 +247,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_must_be_up": Message(
         "{node!n} is down, but must be up for this command",
-        cause="The node itself carries out a part of the command.",
+        cause="The node itself executes a part of the command.",
         remedy="start the node on its machine: systemctl start quorate",
         status=409,
     ),
     "node_not_suspected": Message(
         "{node!n} is up, and no node suspects that it has failed",
-        cause="Only a node that has become silent can be confirmed to be off.",
+        cause="Only a node that has become unreachable can be confirmed to be off.",
         remedy="to take the node out of service: quorate node drain {node!q}, then quorate node stop {node!q}",
         status=409,
     ),
@@ -300,54 +301,54 @@ PROBLEMS: Final[Messages] = {
     ),
     "disk_nearly_full": Message(
         "the disk of {folder} on {node!n} has used {percent} % of its {what}",
-        cause="The node keeps its database, its keys and its logs there. With a full disk, the node loses its vote, "
+        cause="The node keeps its etcd data, its keys and its logs there. With a full disk, the node loses its vote, "
         "and resources may fail to start.",
         remedy="delete files that you do not need on {node!n}, or enlarge the disk. To check: df {option} {folder}",
     ),
     "tasks_failed": Message(
-        "background work of the service on {node!n} has failed within the last ten minutes: {tasks}",
+        "background work of the daemon on {node!n} has failed within the last ten minutes: {tasks}",
         cause="This is a fault of Quorate. The work starts again by itself. Groups still run and fail over.",
-        remedy="run `quorate support-bundle`, and report the fault. The service's log on {node!n} has the details",
+        remedy="run `quorate support-bundle`, and report the fault. The daemon's log on {node!n} has the details",
     ),
     "store_disk_slow": Message(
         "the disk of {node!n} is slow: the cluster database needs {ms} ms for a write",
-        cause="The database confirms a change when a majority has written it to disk.",
+        cause="The cluster database confirms a change when a majority has written it to disk.",
         remedy="check what else uses this disk, because every change of the cluster may have to wait for the disk",
     ),
     "store_loses_majority": Message(
         "without {node!n}, only {up} of {voters} voters are up (majority: {majority}); until another voter is up, "
         "changes and failovers are not possible",
-        cause="Another voter is already down. The other nodes keep their leases, so their groups go on.",
+        cause="Another voter is already down. The other nodes keep their leases, so their groups keep running.",
         remedy="start another voter soon",
     ),
     "store_member_ahead": Message(
-        "the database member of {node!n} does not run: {why}",
+        "the etcd member of {node!n} does not run: {why}",
         cause="The cluster was started without this node, from older data. The newest changes exist only on the "
         "disk of this node.",
-        remedy="first run `quorate status` on {node!n}: it names a copy of the data that only this node has; "
-        "then rebuild the member (the old folder is kept): quorate node rebuild-member {node!q}",
+        remedy="first run `quorate status` on {node!n}: it names a snapshot of the data that only this node has; "
+        "then rebuild the member (the old directory is kept): quorate node rebuild-member {node!q}",
     ),
     "store_member_fails": Message(
-        "the database member of {node!n} does not work: {why}",
-        cause="The member ends again and again, or does not answer. The vote of the member counts as lost.",
+        "the etcd member of {node!n} does not work: {why}",
+        cause="The member exits again and again, or does not respond. The vote of the member counts as lost.",
         remedy="see the cause in /var/log/quorate/etcd.log on {node!n}, and check if its disk is full or slow; "
         "if the data is damaged: quorate node rebuild-member {node!q}",
     ),
     "store_member_older": Message(
-        "the database member of {node!n} does not run: {why}",
+        "the etcd member of {node!n} does not run: {why}",
         cause="A member with old data could confirm changes that the other members never had. So it waits until "
-        "a majority of the other members can give it the present data.",
+        "a majority of the other members can give it the current data.",
         remedy="start all other voters; the member is then rebuilt automatically; if a voter is lost, run "
         "`quorate node rebuild-member {node!q}`, or see docs/howto/back-up.md",
     ),
     "store_members_disagree": Message(
-        "the database member of {node!n}: {difference}",
-        cause="Two members of the database have different data, and no majority can decide which data are right.",
+        "the etcd member of {node!n}: {difference}",
+        cause="Two etcd members have different data, and no majority can decide which data are right.",
         remedy="start the other voters. With two voters, rebuild the member on the faulty disk: "
         "quorate node rebuild-member NODE --force. Or restore a backup",
     ),
     "store_port_taken": Message(
-        "the database member of {node!n} does not work: {why}",
+        "the etcd member of {node!n} does not work: {why}",
         cause="Another program on this machine uses a port that belongs to the cluster database.",
         remedy="stop the program that uses port {port}, or give it another port; the member then starts again (log: "
         "/var/log/quorate/etcd.log). To find the program, run as root on {node!n}: ss -ltnp 'sport = :{port}'",
@@ -391,8 +392,8 @@ PROBLEMS: Final[Messages] = {
         remedy="give a port from 1 to 65534; the witness host also uses the next port",
     ),
     "witness_release_differs": Message(
-        "the witness host has release {release}, but the node that answers has release {expected}",
-        cause="The witness host runs a member of the cluster database, which needs the same release.",
+        "the witness host has release {release}, but the node that responds has release {expected}",
+        cause="The witness host runs an etcd member, which needs the same release.",
         remedy="install the same version of Quorate on the witness host as on the nodes: {version}",
     ),
 }

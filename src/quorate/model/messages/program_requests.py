@@ -10,7 +10,7 @@ PROBLEMS: Final[Messages] = {
     "assignment_over": Message(
         "the resource of this program does not run here any more",
         cause="The group of the resource has another owner now, or the resource was deleted or is stopping.",
-        remedy="end the program; the cluster starts it again where it should run",
+        remedy="stop the program; the cluster starts it again where it should run",
     ),
     "group_key_changed": Message(
         "key {key} has version {version}, not {expected}",
@@ -56,7 +56,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "locks_too_many": Message(
         "a resource can have at most {most} locks",
-        cause="The cluster service keeps all locks in memory.",
+        cause="The daemon keeps all locks in memory.",
         remedy="release locks that are not needed any more",
     ),
     "node_attribute_of_primary": Message(
@@ -75,8 +75,8 @@ PROBLEMS: Final[Messages] = {
         remedy="delete attributes that are not needed any more",
     ),
     "program_database_silent": Message(
-        "the cluster database does not answer: {problem}",
-        cause="This node has no connection to the majority of the cluster, or the database has a problem.",
+        "the cluster database does not respond: {problem}",
+        cause="This node has no connection to the majority of the cluster, or the cluster database has a problem.",
         remedy="repeat the request later; the program can continue its work meanwhile",
     ),
     "program_path_unknown": Message(
@@ -100,8 +100,8 @@ PROBLEMS: Final[Messages] = {
         remedy="store large data in a file, and let a checkpoint take it to the next node",
     ),
     "program_service_silent": Message(
-        "the cluster service of this node does not answer",
-        cause="The service is stopped, is restarting for a long time, or cannot reach the cluster database.",
+        "the daemon of this node does not respond",
+        cause="The daemon is stopped, is restarting for a long time, or cannot reach the cluster database.",
         remedy="repeat the request later; the program can continue its work meanwhile",
     ),
 }

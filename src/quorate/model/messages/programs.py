@@ -8,35 +8,36 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "copy_not_written": Message(
-        "this node's local copy of the database cannot be updated: {problem}",
-        cause="Each node keeps a local copy of the database that can be read while the node is stopped. If an update "
-        "of the copy fails, the former copy stays.",
-        remedy="free disk space on this node, and check that the disk answers; the node also works without a "
-        "current copy",
+        "this node's snapshot of the cluster database cannot be updated: {problem}",
+        cause="Each node keeps a snapshot of the cluster database that can be read while the node is stopped. If an "
+        "update fails, the previous snapshot stays.",
+        remedy="free disk space on this node, and check that the disk responds; the node also works without a "
+        "current snapshot",
     ),
     "database_went_back": Message(
-        "the database lacks changes that {node!n} had read by {at} (revision {revision}): the cluster "
+        "the cluster database lacks changes that {node!n} had read by {at} (revision {revision}): the cluster "
         "was started with the data of nodes that did not have these changes",
         cause="Changes can be lost after a forced quorum, or if a disk lost acknowledged data. The node keeps "
-        "its copy of the newer data.",
+        "its snapshot of the newer data.",
         remedy="to see the lost changes, run there: quorate cluster restore {file!q} --preview; delete that file "
         "when you do not need it any more",
     ),
     "etcd_missing": Message(
         "no etcd binary was found",
-        cause="Quorate stores the data of the cluster in etcd. It searches its own package and the folders in PATH.",
+        cause="Quorate stores the data of the cluster in etcd. It searches its own package and the directories in "
+        "PATH.",
         remedy="install etcd, or set QUORATE_ETCD to the path of an etcd binary",
     ),
     "etcd_not_executable": Message(
         "{file} cannot be executed, but is set as the etcd binary",
-        cause="The file is missing, is not executable, or is for another type of processor.",
+        cause="The file is missing, is not executable, or is for another CPU architecture.",
         remedy="install etcd, or correct the path (QUORATE_ETCD, or etcd in node.toml)",
     ),
     "node_file_unsafe": Message(
         "root must not use {file}, because {reason}",
         cause="Whoever can change etcd, the settings or the state of a node can become root on every node.",
-        remedy="check that nobody has changed the file. Then let only root change it and the folders above it: chown "
-        "root: PATH; chmod go-w PATH",
+        remedy="check that nobody has changed the file. Then let only root change it and the directories above it: "
+        "chown root: PATH; chmod go-w PATH",
     ),
     "etcd_release_refused": Message(
         "this etcd must not be used: {reason}",
@@ -47,13 +48,13 @@ PROBLEMS: Final[Messages] = {
     "etcd_step_refused": Message(
         "{node!n} must not use its etcd {version}: {why}",
         cause="etcd goes from one series to the next, such as from 3.4 to 3.5, and never back. After any other change "
-        "of its version, a member ends at each start.",
+        "of its version, a member exits at each start.",
         remedy="{steps:install the named version of etcd}",
     ),
     "clock_before_certificate": Message(
         "the clock of {node!n} shows {now}, but its certificate is valid only from {begin}",
-        cause="The node cannot connect to the database. Its clock is behind, or it was ahead when the certificate was "
-        "made.",
+        cause="The node cannot connect to the cluster database. Its clock is behind, or it was ahead when the "
+        "certificate was issued.",
         remedy="set the clock on {node!n}: timedatectl set-ntp true. If the clock is right, run there: quorate node "
         "renew-certificate",
     ),
@@ -67,7 +68,7 @@ PROBLEMS: Final[Messages] = {
         "the web console does not start on {node!n}",
         cause="The console never runs as root. If Quorate was installed without the Debian package, the user of the "
         "console may be unable to read its code.",
-        remedy="read {log} there. After 'Permission denied' or a missing module, let all users read the folder in "
+        remedy="read {log} there. After 'Permission denied' or a missing module, let all users read the directory in "
         "which Quorate is installed (chmod -R a+rX). Or set console_port = 0 in node.toml",
     ),
     "node_waits_for_links": Message(
@@ -79,34 +80,34 @@ PROBLEMS: Final[Messages] = {
     ),
     "perl_missing": Message(
         "{file} is missing, so no program of a resource can start",
-        cause="A few lines of Perl run as the first process beside the programs of each resource.",
+        cause="A few lines of Perl run as the init process beside the programs of each resource.",
         remedy="install Perl: apt install perl-base (Debian, Ubuntu) or dnf install perl-interpreter (Fedora)",
     ),
     "quorum_member_corrupt": Message(
-        "the database member of the quorum resource has damaged data",
-        cause="The database accepts no changes while a member has damaged data. The quorum resource cannot rebuild "
-        "its member, so it needs a new one.",
-        remedy="rename the folder of the quorum storage, or stop quorate-witness on the witness host. Changes are "
+        "the etcd member of the quorum resource has damaged data",
+        cause="The cluster database accepts no changes while a member has damaged data. The quorum resource cannot "
+        "rebuild its member, so it needs a new one.",
+        remedy="rename the directory of the quorum storage, or stop quorate-witness on the witness host. Changes are "
         "possible again within two minutes. Then remove the vote: quorate quorum set node_majority --wait. "
         "Then set the quorum resource again (docs/explanation/quorum.md)",
     ),
     "store_corrupt": Message(
-        "database member {member} has damaged data",
-        cause="The database accepts no changes while a member has damaged data. A disk or its file system has "
+        "etcd member {member} has damaged data",
+        cause="The cluster database accepts no changes while a member has damaged data. A disk or its file system has "
         "usually failed.",
         remedy="on the machine of this member: systemctl stop quorate. Changes are possible again within two "
         "minutes. Then start the node and give it new data: quorate node rebuild-member {node!q} --force",
     ),
     "store_member_unreached": Message(
-        "this node cannot reach the database of {node!n} (TCP port {client_port}), although {node!n} runs",
-        cause="The heartbeats of the other node arrive, but its database member does not answer. Often a firewall "
+        "this node cannot reach the etcd member of {node!n} (TCP port {client_port}), although {node!n} runs",
+        cause="The heartbeats of the other node arrive, but its etcd member does not respond. Often a firewall "
         "blocks TCP.",
         remedy="first see what quorate status on {node!n} reports, for example another program on its ports; "
         "otherwise open TCP ports {client_port} and {peer_port} between all nodes, and check the firewall of {node!n}",
     ),
     "store_no_space": Message(
-        "database member {member} is full",
-        cause="The database accepts no changes until every member has space again.",
-        remedy="wait up to 15 minutes: the database deletes old history, and then changes are possible again",
+        "etcd member {member} is full",
+        cause="The cluster database accepts no changes until every member has space again.",
+        remedy="wait up to 15 minutes: the cluster database deletes old history, and then changes are possible again",
     ),
 }

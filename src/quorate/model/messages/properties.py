@@ -9,26 +9,26 @@ from quorate.model.messages.message import Message, Messages
 PROBLEMS: Final[Messages] = {
     "more_problems": Message(
         "there are {more} of this kind",
-        cause="An answer lists only the first ten problems of each kind.",
+        cause="A response lists only the first ten problems of each kind.",
         remedy="correct the listed problems first",
     ),
     "backup_failing": Message(
         "the last scheduled backup failed on {node!n} at {at}: {reason} (failures in a row: {failures})",
         cause="The coordinator writes scheduled backups. It tries again after at most 5 minutes.",
-        remedy="{steps:let the backup folder exist on every node, with enough free space}. Or choose another folder: "
-        "quorate cluster set backup_folder=FOLDER. The next backup is made after at most 5 minutes",
+        remedy="{steps:let the backup directory exist on every node, with enough free space}. Or choose another "
+        "directory: quorate cluster set backup_folder=DIRECTORY. The next backup is created after at most 5 minutes",
     ),
     "backup_overdue": Message(
         "the last recorded backup of the schedule is from {at}, but the interval is {interval} min",
         cause="The whole cluster was off, or the cluster database accepts no changes, so the coordinator cannot record "
         "its backups.",
-        remedy="wait up to a minute: the coordinator makes a backup after its start. If the message stays, solve "
-        "the other reported problems. Or make a backup now: quorate cluster backup --to {folder!q}",
+        remedy="wait up to a minute: the coordinator creates a backup after its start. If the message stays, solve "
+        "the other reported problems. Or create a backup now: quorate cluster backup --to {folder!q}",
     ),
     "backup_without_folder": Message(
-        "scheduled backups need a folder, but backup_folder is not set",
+        "scheduled backups need a directory, but backup_folder is not set",
         cause="`backup_interval_min` starts scheduled backups, and `backup_folder` says where they are written.",
-        remedy="also set backup_folder to a folder that exists on every node",
+        remedy="also set backup_folder to a directory that exists on every node",
     ),
     "command_needs_shell": Message(
         "{word} in property {property} needs a shell, but the command runs without one",
@@ -58,7 +58,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "light_address_credentials": Message(
         "the endpoint contains a user name or password, which everybody can read in the cluster database",
-        cause="The address of a light witness is in the database. Somebody may have read the credentials already.",
+        cause="The address of a light witness is in the cluster database. Somebody may have read the credentials "
+        "already.",
         remedy="create new credentials, and write them into light-witness.toml on each node "
         "(docs/howto/light-witness.md)",
     ),
@@ -100,7 +101,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "light_address_relative": Message(
         "{path} is not an absolute path",
-        cause="The light witness is a folder on a share. Every node must find it under the same path.",
+        cause="The light witness is a directory on a share. Every node must find it under the same path.",
         remedy="give an absolute path, which must be the same on every node",
     ),
     "light_address_secret": Message(
@@ -222,7 +223,7 @@ PROBLEMS: Final[Messages] = {
         "{type} refuses these properties: {reason}",
         cause="Before a resource is created or changed, its OCF agent checks the properties on the node that "
         "gets the request.",
-        remedy="correct the properties; if they name files on a shared disk, send the command on a node that has "
+        remedy="correct the properties; if they name files on a shared disk, run the command on a node that has "
         "mounted this disk",
     ),
     "nodes_refuse_values": Message(
@@ -248,7 +249,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "handle_kinds_wrong": Message(
         "handle_kinds of the resource type is {given}",
-        cause="The manifest must list what the type uses on its node, so that the cluster knows what must end there.",
+        cause="The manifest must list what the type uses on its node, so that the cluster knows what must be stopped "
+        "there.",
         remedy="use a tuple with some of these words: {known}",
     ),
     "type_check_needs_clients": Message(
@@ -261,7 +263,7 @@ PROBLEMS: Final[Messages] = {
         "the resource type {type} changes the machine on which it runs",
         cause="Without --lab, the check calls the code of the type on this machine. Only what the type uses through "
         "its context exists in memory.",
-        remedy="check the type on a machine that is made for it: add --lab to the command",
+        remedy="check the type on a machine that is created for it: add --lab to the command",
     ),
     "type_file_unusable": Message(
         "the file {file} has no resource type that works: {reason}",

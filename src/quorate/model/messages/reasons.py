@@ -1,6 +1,6 @@
 """Contains the messages that give the reasons for decisions about groups and nodes (design §1, promise 5).
 
-The database stores only the code of a reason, and up to three values: `node`, `subject` and `detail`.
+The cluster database stores only the code of a reason, and up to three values: `node`, `subject` and `detail`.
 """
 
 from __future__ import annotations
@@ -72,45 +72,47 @@ REASONS: Final[Messages] = {
         cause="Groups with a common name in `affinity_class_names` are kept together.",
     ),
     "copies_changed": Message(
-        "the group changes between running once and running as copies",
-        cause="`copies` was changed from 1 or to 1. Everything that still runs in the former way stops first.",
+        "the group changes between running once and running cloned",
+        cause="`copies` was changed from 1 or to 1. Everything that still runs in the previous mode stops first.",
     ),
     "copy_absent": Message(
-        "{node} has no running copy of {subject:GROUP}",
-        cause="The group names GROUP in `needs_copy_of`, so it runs only beside a working copy.",
+        "{node} has no running instance of {subject:GROUP}",
+        cause="The group names GROUP in `needs_copy_of`, so it runs only beside a working instance.",
     ),
     "copy_failed": Message(
-        "the copy of {subject:GROUP} on {node} has failed",
-        cause="A resource of the copy has no restart left. Groups that need the copy move to a node where it works.",
+        "the instance of {subject:GROUP} on {node} has failed",
+        cause="A resource of the instance has no restart left. Groups that need the instance move to a node where it "
+        "works.",
     ),
     "copy_needed": Message(
-        "the copy on {node} keeps running until {subject:GROUPS} can leave",
-        cause="A copy stops last, after the groups that name it in `needs_copy_of` have left its node.",
+        "the instance on {node} keeps running until {subject:GROUPS} can leave",
+        cause="An instance stops last, after the groups that name it in `needs_copy_of` have left its node.",
     ),
     "copy_starts": Message(
-        "the copy of {subject:GROUP} on {node} is still starting",
-        cause="The group names GROUP in `needs_copy_of`. It starts there when that copy is online.",
+        "the instance of {subject:GROUP} on {node} is still starting",
+        cause="The group names GROUP in `needs_copy_of`. It starts there when that instance is online.",
     ),
     "server_not_ready": Message(
-        "resource {subject:RESOURCE} does not work yet, so other copies get the traffic",
-        cause="A copy withdraws its addresses and probe ports until its critical resources run and pass their health "
-        "checks.",
+        "resource {subject:RESOURCE} does not work yet, so other instances get the traffic",
+        cause="An instance withdraws its addresses and probe ports until its critical resources run and pass their "
+        "health checks.",
     ),
     "copy_stays": Message(
-        "a copy does not move to {node}",
-        cause="Each copy of a group belongs to one node. Another node gets a copy of its own.",
+        "an instance does not move to {node}",
+        cause="Each instance of a group belongs to one node. Another node gets an instance of its own.",
     ),
     "copy_stopped": Message(
         "{subject:GROUP} is stopped on {node}",
-        cause="Somebody has stopped the whole group GROUP, or its copy on this node.",
+        cause="Somebody has stopped the whole group GROUP, or its instance on this node.",
     ),
     "copy_surplus": Message(
-        "only {detail:NUMBER} copies should run",
-        cause="`copies` was lowered. Copies that other groups need stop last, and those that do not work stop first.",
+        "only {detail:NUMBER} instances should run",
+        cause="`copies` was lowered. Instances that other groups need stop last, and those that do not work stop "
+        "first.",
     ),
     "destination_lost": Message(
         "the target of the move cannot take the group any more, so the group goes to {node}",
-        cause="The target changed while the group was stopping on its former owner. For example, the target "
+        cause="The target changed while the group was stopping on its previous owner. For example, the target "
         "failed or was paused.",
     ),
     "drain_limit": Message(
@@ -123,14 +125,14 @@ REASONS: Final[Messages] = {
     ),
     "drain_target": Message(
         "{node} is the target of the drain",
-        cause="The request to drain the former owner named this node.",
+        cause="The request to drain the previous owner named this node.",
     ),
     "excluded_this_round": Message(
         "{node} is the node that the group leaves",
         cause="The group has to leave this node, so the cluster is looking for another one.",
     ),
     "failback_barred": Message(
-        "the group should return to {node}, but the present places of other groups prevent it",
+        "the group should return to {node}, but the current places of other groups prevent it",
         cause="The node lacks capacity, or has groups from which this group is kept apart. The next reason in "
         "the list names the obstacle.",
     ),
@@ -178,7 +180,7 @@ REASONS: Final[Messages] = {
     "in_maintenance": Message(
         "{detail:USER} has set the {subject:OBJECT} to maintenance: the cluster does not move or start groups",
         cause="OBJECT is the group, the node that owns it, or the cluster. Requests of administrators are still "
-        "carried out.",
+        "executed.",
     ),
     "in_site": Message(
         "{node} is in the preferred site ({subject:SITE})",
@@ -198,8 +200,9 @@ REASONS: Final[Messages] = {
         cause="The `demand` of the group is larger than the free part of the node's `capacity`.",
     ),
     "last_copy": Message(
-        "the copy on {node} is the only one that works",
-        cause="A drain or a check never stops the last working copy of a group. It stops when another copy works.",
+        "the instance on {node} is the only one that works",
+        cause="A drain or a check never stops the last working instance of a group. It stops when another instance "
+        "works.",
     ),
     "locked_from_moving": Message(
         "locked_from_moving is set: the cluster does not move the group",
@@ -258,7 +261,7 @@ REASONS: Final[Messages] = {
     ),
     "node_evicted_soon": Message(
         "{node} is being evicted",
-        cause="All groups leave the node. Then the cluster removes the node for good.",
+        cause="All groups leave the node. Then the cluster removes the node permanently.",
     ),
     "node_in_maintenance": Message(
         "{node} is in maintenance, set by {detail:USER}",
@@ -266,7 +269,7 @@ REASONS: Final[Messages] = {
     ),
     "node_paused": Message(
         "{node} is paused",
-        cause="The node takes no groups until it is resumed. Its present groups continue to run.",
+        cause="The node takes no groups until it is resumed. Its current groups continue to run.",
     ),
     "node_quarantined": Message(
         "{node} is in quarantine (failures within an hour: {detail:NUMBER})",
@@ -275,7 +278,7 @@ REASONS: Final[Messages] = {
     ),
     "node_stopping": Message(
         "{node} is stopping",
-        cause="All groups leave the node before its service ends.",
+        cause="All groups leave the node before its daemon stops.",
     ),
     "failed_longest_ago": Message(
         "the group has failed on every possible node, and on {node} the longest time ago",
@@ -295,8 +298,8 @@ REASONS: Final[Messages] = {
     ),
     "has_every_change": Message(
         "the replica of resource {subject:RESOURCE} on {node} has every acknowledged change",
-        cause="The former owner was lost, or the group has moved. Of all replicas that have everything, the one on the "
-        "best node becomes primary.",
+        cause="The previous owner was lost, or the group has moved. Of all replicas that have everything, the one on "
+        "the best node becomes primary.",
     ),
     "primary_missing": Message(
         "only the replica of resource {subject:RESOURCE} on {node} has every acknowledged change",
@@ -304,8 +307,8 @@ REASONS: Final[Messages] = {
     ),
     "replicas_missing": Message(
         "acknowledged changes of resource {subject:RESOURCE} may be only on {node}, or on {detail:NODES}",
-        cause="The replicas that have answered may lack changes. The group waits until the former primary answers, or "
-        "the replicas on these nodes.",
+        cause="The replicas that have responded may lack changes. The group waits until the previous primary responds, "
+        "or the replicas on these nodes.",
     ),
     "replica_data_lost": Message(
         "the data of resource {subject:RESOURCE} on {node} are missing, or older than they were",
@@ -319,7 +322,7 @@ REASONS: Final[Messages] = {
     ),
     "data_adopted": Message(
         "only {node} has the adopted data of resource {subject:RESOURCE}",
-        cause="The other replicas get a new copy when the group has started there.",
+        cause="The other replicas are resynced when the group has started there.",
     ),
     "data_unknown": Message(
         "data of resource {subject:RESOURCE} may exist on nodes that have not reported yet: {detail:NODES}",
@@ -339,13 +342,13 @@ REASONS: Final[Messages] = {
         cause="The replica of this node only follows the primary, for example for reports or backups.",
     ),
     "failover_waits_for_replica": Message(
-        "the failover waits until {node} has applied its log ({detail:STATE})",
+        "the failover waits until {node} has replayed its WAL ({detail:STATE})",
         cause="This replica may have acknowledged changes that the others lack. It can tell that only when it has "
         "caught up.",
     ),
     "commits_wait_afterwards": Message(
         "commits then wait, because resource {subject:RESOURCE} has too few replicas for its required_standbys",
-        cause="Clients can read. Their commits go on as soon as enough replicas follow the new primary.",
+        cause="Clients can read. Their commits continue as soon as enough replicas follow the new primary.",
     ),
     "no_replica": Message(
         "{node} has no replica of resource {subject:RESOURCE}",
@@ -353,13 +356,13 @@ REASONS: Final[Messages] = {
         "get them first.",
     ),
     "no_replica_to_read": Message(
-        "{node} has no complete replica of group {subject:GROUP}",
+        "{node} has no in-sync replica of group {subject:GROUP}",
         cause="The property `reads_from` lets this group run only where its clients can read from a replica.",
     ),
     "beside_primary": Message(
         "{node} has the primary of group {subject:GROUP}",
         cause="Clients of this group read from replicas (`reads_from`). They use the primary only if no other node has "
-        "a complete replica.",
+        "an in-sync replica.",
     ),
     "reads_replica": Message(
         "{node} has a replica of group {subject:GROUP}, but not its primary",
@@ -375,19 +378,19 @@ REASONS: Final[Messages] = {
         cause="A stalled replica probably lacks changes, so its node comes last.",
     ),
     "replica_incomplete": Message(
-        "the replica of resource {subject:RESOURCE} on {node} is not complete",
-        cause="The replica gets a copy of all data. Then the group can run there.",
+        "the replica of resource {subject:RESOURCE} on {node} is not in sync",
+        cause="The replica first needs a full resync. Then the group can run there.",
     ),
     "loss_accepted": Message(
         "{subject:USER} accepted the loss of changes that only missing replicas have{because:[: REASON]}",
-        cause="A person let the group go on without the missing replicas. The decision holds only this time.",
+        cause="A person let the group continue without the missing replicas. The decision holds only this time.",
     ),
     "loss_acceptable": Message(
         "the settings of resource {subject:RESOURCE} allow the loss of changes that only missing replicas have",
         cause="The property `acceptable_loss` of the resource is `any`, so the group does not wait for a person.",
     ),
     "newest_answer": Message(
-        "of the replicas of resource {subject:RESOURCE} that have answered, the one on {node} is the newest",
+        "of the replicas of resource {subject:RESOURCE} that have responded, the one on {node} is the newest",
         cause="Other replicas were missing, and the loss of their changes was accepted. Or the type acknowledges "
         "changes before a replica has them, so that no replica is certain to have everything.",
     ),
@@ -425,7 +428,7 @@ REASONS: Final[Messages] = {
     "preferred_owner": Message(
         "{node} is preferred owner number {detail:NUMBER}",
         cause="The first preferred owner that can take the group gets it. After a failure, the search in "
-        "`preferred_owners` begins after the former owner.",
+        "`preferred_owners` begins after the previous owner.",
     ),
     "preferred_owner_back": Message(
         "{node}, preferred owner number {detail:NUMBER}, can take the group again",
@@ -434,7 +437,7 @@ REASONS: Final[Messages] = {
     ),
     "priority_zero": Message(
         "the priority is 0: the group starts only on request",
-        cause="The former owner failed or was stopped. The group is on hold until somebody brings it online.",
+        cause="The previous owner failed or was stopped. The group is on hold until somebody brings it online.",
     ),
     "resource_failed_for_good": Message(
         "resource {subject:RESOURCE} failed, and has no restarts left{because:[: DETAIL]}",
@@ -454,7 +457,7 @@ REASONS: Final[Messages] = {
     ),
     "software_incompatible": Message(
         "the software of {node} is not compatible: {detail}",
-        cause="The node asks to be admitted, but its release cannot work with the present version of the cluster.",
+        cause="The node asks to be admitted, but its release cannot work with the current version of the cluster.",
     ),
     "spread": Message(
         "{where:[the PLACE of ]}{node} has {others:NUMBER other groups} of the same spread class",
@@ -512,7 +515,7 @@ REASONS: Final[Messages] = {
         cause="All groups outside a global group set wait for that set, at most for `group_dependency_timeout_s`.",
     ),
     "target_silent": Message(
-        "{node} would get the group, but is silent",
+        "{node} would get the group, but is unreachable",
         cause="The group waits some seconds, until this node is heard again or is declared down.",
     ),
     "waits_for_node": Message(
@@ -555,8 +558,10 @@ CAUSES: Final[Messages] = {
         "a check failed on its previous owner",
         cause="The check is in `needs_checks` of the group, and another node has passed it since.",
     ),
-    "copy_begun": Message("the group needs a copy there", cause="Fewer copies ran than `copies` asks for."),
-    "copy_ended": Message("this copy should not run any more", cause="The copy stops, and then it does not exist."),
+    "copy_begun": Message("the group needs an instance there", cause="Fewer instances ran than `copies` asks for."),
+    "copy_ended": Message(
+        "this instance should not run any more", cause="The instance stops, and then it does not exist."
+    ),
     "created": Message("the group is new", cause="This is the first assignment of the group."),
     "data_found": Message(
         "the data were found there",
@@ -572,8 +577,8 @@ CAUSES: Final[Messages] = {
     ),
     "followed": Message(
         "the group must run on the same node as other groups",
-        cause="The group has `affinity_enforced`, and the other groups of its affinity class have moved. Or a copy "
-        "that it needs does not work on its node any more.",
+        cause="The group has `affinity_enforced`, and the other groups of its affinity class have moved. Or an "
+        "instance that it needs does not work on its node any more.",
     ),
     "moved": Message("somebody asked for it", cause="A person moved the group, or brought it online, with a command."),
     "node_lost": Message(
@@ -594,7 +599,8 @@ CAUSES: Final[Messages] = {
     ),
     "returned": Message(
         "the group did not come online after its move",
-        cause="The request for the move was to return the group to its former owner if the group does not come online.",
+        cause="The request for the move was to return the group to its previous owner if the group does not come "
+        "online.",
     ),
 }
 """The messages that say why the cluster wrote an assignment (`Assignment.cause`)."""
@@ -606,19 +612,19 @@ PROOFS: Final[Messages] = {
         cause="Somebody used `quorate node confirm-off`.",
     ),
     "ended": Message(
-        "its sentinel confirmed that all its resources ended",
-        cause="The service failed or had to leave the cluster, and the sentinel of the node was still running.",
+        "its sentinel confirmed that all its resources stopped",
+        cause="The daemon failed or had to leave the cluster, and the sentinel of the node was still running.",
     ),
-    "evicted": Message("it was evicted", cause="The cluster has removed the node for good."),
+    "evicted": Message("it was evicted", cause="The cluster has removed the node permanently."),
     "fenced": Message("it was fenced", cause="A fence device reported that the node is off."),
     "lease_over": Message(
-        "it was silent until its lease expired",
+        "it was unreachable until its lease expired",
         cause="A node without a valid lease stops all its resources by itself.",
     ),
     "released": Message("it reported that it stopped everything", cause="The node was stopped cleanly."),
     "replaced": Message("it came back as a new incarnation", cause="The node is up again after a restart."),
     "watchdog": Message(
-        "it was silent until its lease expired and its watchdog must have reset it",
+        "it was unreachable until its lease expired and its watchdog must have reset it",
         cause="The node has an armed watchdog, which resets the node if its sentinel hangs.",
     ),
 }

@@ -10,9 +10,9 @@ _SET_CLOCK: Final = "set the clock that is wrong, for example with: timedatectl 
 
 PROBLEMS: Final[Messages] = {
     "answer_lost": Message(
-        "{receiver} received the request, but its answer was lost: {problem}",
-        cause="The connection ended before the answer arrived, so it is not known if the change was made.",
-        remedy="look if the change was made; if not, send the request again",
+        "{receiver} received the request, but its response was lost: {problem}",
+        cause="The connection closed before the response arrived, so it is not known if the change was made.",
+        remedy="check whether the change was made; if not, send the request again",
     ),
     "body_not_json": Message(
         "the body of the request is not JSON: {problem}",
@@ -31,7 +31,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "too_many_values": Message(
         "the body of the request has more than {most} values",
-        cause="The number is limited, so that no request can keep the service busy.",
+        cause="The number is limited, so that no request can keep the daemon busy.",
         remedy="send several requests, or put the changes into a file for `quorate apply`",
     ),
     "worker_limit": Message(
@@ -60,13 +60,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "body_too_large": Message(
         "the body of the request is larger than {most} bytes",
-        cause="The size limit protects the memory of the service. Each route of the API has its own limit.",
+        cause="The size limit protects the memory of the daemon. Each route of the API has its own limit.",
         remedy="send less data in one request",
         status=413,
     ),
     "cannot_listen": Message(
         "the API cannot listen on {address}: {problem}",
-        cause="The node runs on, but commands and other nodes cannot reach it at this address. If another "
+        cause="The node keeps running, but commands and other nodes cannot reach it at this address. If another "
         "program uses the port, the node tries again.",
         remedy="find the program that uses this address, or change it in node.toml",
     ),
@@ -82,13 +82,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_id_time": Message(
         "the time in the change id {id} differs by more than {limit_s} s from the clock of the node",
-        cause="The id of a change contains its time, by which the history is sorted. The answer to GET /v1/me has the "
-        "time of the node.",
+        cause="The id of a change contains its time, by which the history is sorted. The response to GET /v1/me has "
+        "the time of the node.",
         remedy="send the request with a new change_id",
     ),
     "change_not_finished": Message(
         "{name}: the change has not taken effect within {timeout_s} s",
-        cause="The change was made, and the cluster goes on with it.",
+        cause="The change was made, and the cluster continues with it.",
         remedy="wait again, or ask for the reason: quorate explain group NAME (or node, or resource)",
     ),
     "deleted_meanwhile": Message(
@@ -105,7 +105,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "endpoint_form": Message(
         "{endpoint} is not a valid endpoint",
-        cause="The client connects only with HTTPS, or through the socket of the service on this machine.",
+        cause="The client connects only with HTTPS, or through the socket of the daemon on this machine.",
         remedy="write the endpoint like https://ADDRESS:7400 or unix:/run/quorate/service.sock",
     ),
     "field_ill_typed": Message(
@@ -119,10 +119,10 @@ PROBLEMS: Final[Messages] = {
         remedy="add the field {field} to the request",
     ),
     "folder_unusable": Message(
-        "folder {folder} cannot be created: {problem}",
-        cause="The command writes a certificate and its key only into a new folder. Another user could have prepared "
-        "an existing folder to get the key.",
-        remedy="choose another folder with --folder, or rename the existing one",
+        "directory {folder} cannot be created: {problem}",
+        cause="The command writes a certificate and its key only into a new directory. Another user could have "
+        "prepared an existing directory to get the key.",
+        remedy="choose another directory with --folder, or rename the existing one",
     ),
     "foreign_page": Message(
         "a browser sent this request for a page of another site ({sites})",
@@ -132,7 +132,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "forwarding_without_certificate": Message(
         "this node has no certificate, so it cannot forward the request to {node!n}",
-        cause="Only the other node can execute the request, and it answers only to certificates of the cluster.",
+        cause="Only the other node can execute the request, and it responds only to certificates of the cluster.",
         remedy="run the command on {node!n} itself",
     ),
     "group_cannot_leave": Message(
@@ -143,7 +143,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "group_not_ready": Message(
         "group {group} is not ready yet: {reason}",
-        cause="The change was made, but the time of the command was over before it took effect. The cluster goes on.",
+        cause="The change was made, but the command timed out before it took effect. The cluster continues.",
         remedy="{steps:see what helps: quorate explain group GROUP}",
     ),
     "group_does_not_run": Message(
@@ -180,18 +180,18 @@ PROBLEMS: Final[Messages] = {
     ),
     "internal_fault": Message(
         "an internal error occurred on this node; it is not known if anything was changed",
-        cause="This is a fault in Quorate. The log of the service on this node shows where it occurred.",
-        remedy="check if the change was made before you try again, and report the error with the log of the service",
+        cause="This is a fault in Quorate. The log of the daemon on this node shows where it occurred.",
+        remedy="check if the change was made before you try again, and report the error with the log of the daemon",
     ),
     "join_answer_lost": Message(
-        "{host} received the request, but its answer was lost",
+        "{host} received the request, but its response was lost",
         cause="The cluster may have added this machine already. If the machine asks again with the same token, "
-        "it gets the same answer.",
+        "it gets the same response.",
         remedy="run the same command again on this machine",
     ),
     "limit_invalid": Message(
         "limit={limit} is not valid",
-        cause="The limit is the largest number of objects in the answer.",
+        cause="The limit is the largest number of objects in the response.",
         remedy="set limit to a whole number from 1 to {most}",
     ),
     "month_form": Message(
@@ -210,19 +210,20 @@ PROBLEMS: Final[Messages] = {
         remedy="open the overview",
     ),
     "service_silent": Message(
-        "the service of this node does not answer: {problem}",
-        cause="The console asks the service of its node for everything. The service is starting, or it has stopped.",
+        "the daemon of this node does not respond: {problem}",
+        cause="The console gets everything from the daemon of its node. The daemon is starting, or it has stopped.",
         remedy="try again in a few seconds, or open the console of another node",
     ),
     "no_cluster_here": Message(
-        "no service runs on this machine ({socket} is missing), and no profile is saved",
-        cause="A command uses the service of this machine, or a saved profile with the address of a cluster.",
+        "no daemon runs on this machine ({socket} is missing), and no context is saved",
+        cause="A command uses the daemon of this machine, or a context with the address of a cluster.",
         remedy="run the command as root on a node, make this machine a node (quorate cluster create, or quorate node "
         "join), or give the address of a node: --endpoint https://ADDRESS:7400",
     ),
     "clock_outside_certificate": Message(
         "the clock of this machine shows {now}, but the certificates of the cluster are valid from {begin} to {end}",
-        cause="A node has answered. This machine cannot trust its certificate, because one of the two clocks is wrong.",
+        cause="A node has responded. This machine cannot trust its certificate, because one of the two clocks is "
+        "wrong.",
         remedy=_SET_CLOCK,
     ),
     "clock_differs": Message(
@@ -237,32 +238,32 @@ PROBLEMS: Final[Messages] = {
         "new certificate: quorate user certificate NAME --role ROLE",
     ),
     "no_connection": Message(
-        "no answer from {endpoints}: {problem}",
+        "no response from {endpoints}: {problem}",
         cause="The client tried these endpoints one after the other. Nothing was changed.",
         remedy="check on these nodes that they run (quorate node state), and that no firewall blocks the port",
     ),
     "service_not_answering": Message(
-        "the service of this node does not answer ({problem}); the other nodes may still work",
-        cause="The node is stopped, or its service has ended or hangs. Other nodes accept a command from this machine "
-        "only with a saved profile and --endpoint. Nothing was changed.",
+        "the daemon of this node does not respond ({problem}); the other nodes may still work",
+        cause="The node is stopped, or its daemon has exited or hangs. Other nodes accept a command from this machine "
+        "only with a context and --endpoint. Nothing was changed.",
         remedy="run the command on another node. To see if this node runs: quorate node state. To start it: systemctl "
-        "start quorate. If it runs, it restarts its service by itself; its log says why: journalctl -u quorate",
+        "start quorate. If it runs, it restarts its daemon by itself; its log says why: journalctl -u quorate",
     ),
     "server_key_unknown": Message(
-        "{endpoint} answers, but the saved profile does not know the key of this machine",
-        cause="A profile knows the nodes that the cluster had when the profile was last used. The profile of the user "
+        "{endpoint} responds, but the context does not know the key of this machine",
+        cause="A context knows the nodes that the cluster had when the context was last used. The context of the user "
         "who created the cluster knows only the first node. A program that connects to a node learns the keys of all "
         "nodes.",
-        remedy="use this profile once where it reaches a node that it knows; or get a new profile: quorate user "
+        remedy="use this context once where it reaches a node that it knows; or get a new context: quorate user "
         "certificate NAME --role ROLE. If the machine is no node of your cluster, correct the endpoint",
     ),
     "no_credentials": Message(
-        "there is no saved profile with a certificate for {endpoint}",
-        cause="A node answers only to a client with a certificate of the cluster.",
-        remedy="copy a profile with a certificate into {folder}",
+        "there is no context with a certificate for {endpoint}",
+        cause="A node responds only to a client with a certificate of the cluster.",
+        remedy="copy a context with a certificate into {folder}",
     ),
     "no_node_answers": Message(
-        "no node answers: {problems}",
+        "no node responds: {problems}",
         cause="The token contains the addresses that the nodes had when the token was created.",
         remedy="check that a node of the cluster runs, and that this machine can reach it",
     ),
@@ -280,7 +281,7 @@ PROBLEMS: Final[Messages] = {
     "node_unreachable": Message(
         "{node!n} cannot be reached, and only this node can execute the request (addresses: {addresses})",
         cause="The node that got the request tried each address of the other node. Nothing was changed.",
-        remedy="run the command on {node!n} itself, or find out why the node does not answer",
+        remedy="run the command on {node!n} itself, or find out why the node does not respond",
     ),
     "parameter_not_flag": Message(
         "{parameter}={value} is not true or false",
@@ -293,9 +294,9 @@ PROBLEMS: Final[Messages] = {
         remedy="set the parameter to 0 or a larger number of seconds",
     ),
     "profile_damaged": Message(
-        "a saved profile is damaged: {problem}",
-        cause="The profile has the addresses of a cluster and the certificate of this user.",
-        remedy="restore this profile from a copy, or delete it",
+        "a context is damaged: {problem}",
+        cause="The context has the addresses of a cluster and the certificate of this user.",
+        remedy="restore this context from a copy, or delete it",
     ),
     "reason_too_long": Message(
         "the reason has {length} characters, but at most {most} are allowed",
@@ -304,7 +305,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "change_count": Message(
         "one request can make 1 to {most} changes, but {given} were given",
-        cause="All changes of a request are one transaction of the database, and its size is limited.",
+        cause="All changes of a request are one transaction of the cluster database, and its size is limited.",
         remedy="use several requests",
     ),
     "change_not_combinable": Message(
@@ -365,48 +366,48 @@ PROBLEMS: Final[Messages] = {
         remedy="see all paths and methods of the API in /v1/openapi.json",
     ),
     "saved_profile_unknown": Message(
-        "there is no saved profile {profile}",
-        cause="The variable QUORATE_PROFILE names the saved profile that the client should use.",
-        remedy="the saved profiles are: {known}",
+        "there is no context {profile}",
+        cause="The variable QUORATE_PROFILE names the context that the client should use.",
+        remedy="the contexts are: {known}",
     ),
     "several_profiles": Message(
-        "several profiles are saved, and none is chosen",
-        cause="A client on a machine without a node needs a saved profile. If several profiles fit, the client "
+        "several contexts are saved, and none is chosen",
+        cause="A client on a machine without a node needs a context. If several contexts fit, the client "
         "does not choose one.",
-        remedy="choose a profile with the variable QUORATE_PROFILE: {known}",
+        remedy="choose a context with the variable QUORATE_PROFILE: {known}",
     ),
     "text_too_long": Message(
-        "the answer is too long to be sent as text",
-        cause="The service refuses to write very long answers as text. Meanwhile it could not do the work that keeps "
+        "the response is too long to be sent as text",
+        cause="The daemon refuses to write very long responses as text. Meanwhile it could not do the work that keeps "
         "the node in the cluster.",
         remedy="ask for JSON (Accept: application/json), or use the quorate command",
         status=406,
     ),
     "text_width": Message(
         "{width} is not the width of a terminal",
-        cause="The width is the number of columns for which the service makes text.",
+        cause="The width is the number of columns for which the daemon formats text.",
         remedy="use a number from 1 to {most}, or omit the width",
         status=406,
     ),
     "token_must_wait": Message(
         "no token can be created while the keys that all nodes share are being replaced",
-        cause="A token names the certificate authority of the cluster, and this authority is about to be replaced.",
+        cause="A token names the CA of the cluster, and this CA is about to be replaced.",
         remedy="try again in a few seconds",
     ),
     "token_outdated": Message(
         "the token is for another cluster, or the keys of the cluster have been replaced since the token "
         "was created: {problems}",
-        cause="No certificate of the node that answered fits the token, so this machine does not trust the node.",
+        cause="No certificate of the node that responded fits the token, so this machine does not trust the node.",
         remedy="create a new token on a node of the cluster: {command}",
     ),
     "unexpected_answer": Message(
-        "unexpected answer, status {status}: {problem}",
-        cause="The client does not understand the answer. Perhaps another program answers at this address.",
+        "unexpected response, status {status}: {problem}",
+        cause="The client does not understand the response. Perhaps another program responds at this address.",
         remedy="check that client and node have the same version",
     ),
     "view_without_text": Message(
-        "the API cannot send this answer as text",
-        cause="The API makes text only of some answers. For the others, the quorate command itself makes the text.",
+        "the API cannot send this response as text",
+        cause="The API formats only some responses as text. The quorate command formats the others itself.",
         remedy="ask for JSON (Accept: application/json), or use the quorate command",
         status=406,
     ),

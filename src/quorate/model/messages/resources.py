@@ -8,7 +8,7 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "cannot_adopt": Message(
-        "{type} cannot adopt a running program, because the program would not stop when the node's lease ends",
+        "{type} cannot adopt a running program, because the program would not stop when the node's lease expires",
         cause="With `already_running_action` `adopt`, a resource takes over a program that already runs. Then the "
         "program must stop when the node loses the cluster, and this type cannot ensure that.",
         remedy="set already_running_action to restart or fail",
@@ -21,7 +21,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "checkpoint_exists": Message(
         "resource {resource} already has the checkpoint {path}",
-        cause="A file or folder can be a checkpoint of the same resource only once.",
+        cause="A file or directory can be a checkpoint of the same resource only once.",
         remedy="to change the encryption of the checkpoint, remove the checkpoint first and add it again",
     ),
     "checkpoint_not_saved": Message(
@@ -38,13 +38,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "checkpoint_of_system": Message(
         "{path} belongs to the operating system: a checkpoint would overwrite files of other programs",
-        cause="A checkpoint replaces the whole file or folder on the next node before the resource comes online.",
+        cause="A checkpoint replaces the whole file or directory on the next node before the resource comes online.",
         remedy="choose files that only the resource uses",
     ),
     "checkpoint_overlaps": Message(
         "the checkpoints {path} and {other} contain the same files",
         cause="The files would be saved and restored twice, perhaps with different content.",
-        remedy="use only the outer folder as a checkpoint",
+        remedy="use only the outer directory as a checkpoint",
     ),
     "checkpoint_path": Message(
         "{path} is not a simple absolute path",
@@ -64,7 +64,7 @@ PROBLEMS: Final[Messages] = {
     "checkpoints_too_many": Message(
         "a resource can have at most {most} checkpoints",
         cause="All checkpoints are stored in the cluster database, which must stay small.",
-        remedy="add a whole folder instead of its single files",
+        remedy="add a whole directory instead of its single files",
     ),
     "default_useless": Message(
         "property {property} is required, so its default is never used",
@@ -79,7 +79,7 @@ PROBLEMS: Final[Messages] = {
     "data_folder_in_use": Message(
         "resource {resource} already keeps its data in {folder}",
         cause="Each of the two resources has a replica on the same nodes, so they would use the same files.",
-        remedy="choose another folder: {property}=FOLDER",
+        remedy="choose another directory: {property}=DIRECTORY",
         status=409,
     ),
     "database_port_in_use": Message(
@@ -148,24 +148,25 @@ PROBLEMS: Final[Messages] = {
     ),
     "address_on_no_node": Message(
         "nothing was created, because {finding}",
-        cause="A node can have a service address only if one of its network interfaces is in the same subnet.",
+        cause="A node can have a virtual IP only if one of its network interfaces is in the same subnet.",
         remedy="give an address in a subnet of the nodes: quorate network list and ip address show them",
     ),
     "runs_already": Message(
         "the resource already runs on {nodes}, and the cluster could start it a second time on another node",
-        cause="Before a start, only the chosen node looks for a copy that the cluster has not started.",
+        cause="Before a start, only the chosen node looks for an instance that the cluster has not started.",
         remedy="shut it down first. To take it over instead, set already_running_action=adopt, and put its group on "
         "that node: --preferred NODE for a new group, quorate group move for an existing one",
     ),
     "may_run_already": Message(
-        "the resource may be running already: there was no answer from {nodes}",
-        cause="A virtual machine that runs twice can destroy its disks. A busy node can need too long for its answer.",
+        "the resource may be running already: there was no response from {nodes}",
+        cause="A virtual machine that runs twice can destroy its disks. A busy node can need too long for its "
+        "response.",
         remedy="try again",
     ),
     "node_check_failed": Message(
         "the resource may fail to start: {finding}",
         cause="Before a resource is created or changed, its type checks on each possible owner if everything is there "
-        "that it needs. The command is carried out anyway, because something can be missing on purpose: for example, "
+        "that it needs. The command runs anyway, because something can be missing on purpose: for example, "
         "a program on a disk that moves with the group. If the resource is one of several alternatives, such as one "
         "address for each subnet, keep it, and give --possible-owner only to the resource that depends on them.",
         remedy="correct the property, install what is missing, or choose the other nodes with --possible-owner",
@@ -173,13 +174,13 @@ PROBLEMS: Final[Messages] = {
     "node_check_late": Message(
         "{node!n} did not find out in time if it could run a resource of the type {type}",
         cause="The resource type checks what the resource needs on the node. The node may be busy, or a disk or a "
-        "server does not answer.",
+        "server does not respond.",
         remedy="try again later",
     ),
     "nodes_not_checked": Message(
         "these nodes were not checked, because they took too long: {nodes}",
         cause="Before a resource is created, the possible owners that are up are asked if they could run it. When "
-        "the first node has answered, the command waits only one more second for the others. A busy node "
+        "the first node has responded, the command waits only one more second for the others. A busy node "
         "can need longer, although it is healthy.",
         remedy="nothing to do now; if a node lacks something, the resource says so when it starts there",
     ),
@@ -192,13 +193,13 @@ PROBLEMS: Final[Messages] = {
         "on this node, {reason}",
         cause="Root uses no path that an ordinary user can change, because this user could become root. Other nodes "
         "may differ, so the setting is accepted.",
-        remedy="correct the path or its folders on every node (docs/reference/paths.md)",
+        remedy="correct the path or its directories on every node (docs/reference/paths.md)",
     ),
     "path_unsafe_on_nodes": Message(
         "{finding:RESULT}",
-        cause="An ordinary user can change a file or folder that root uses for the resource, and could become root. "
-        "The command is carried out anyway, because you can correct the folders before the resource starts.",
-        remedy="to see who can change each folder, run on such a node: namei -l PATH (docs/reference/paths.md)",
+        cause="An ordinary user can change a file or directory that root uses for the resource, and could become root. "
+        "The command runs anyway, because you can correct the directories before the resource starts.",
+        remedy="to see who can change each directory, run on such a node: namei -l PATH (docs/reference/paths.md)",
     ),
     "path_use_missing": Message(
         "property {property} is a path, but has no path_use",
@@ -294,9 +295,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "disk_with_data_given_up": Message(
         "{device} on {node!n} has the data, but the resource will no longer use this disk",
-        cause="The data stay on this disk. The new disk must be empty, and gets a copy from the other node. Until "
-        "then, the group cannot fail over. If only the path has changed, no copy is needed.",
-        remedy="erase no disk until the new one has a complete copy: quorate group show {group!q}",
+        cause="The data stay on this disk. The new disk must be empty, and is resynced from the other node. Until "
+        "then, the group cannot fail over. If only the path has changed, no resync is needed.",
+        remedy="erase no disk until the new one is in sync: quorate group show {group!q}",
     ),
     "take_over_from_no_owner": Message(
         "take_over_from is {name}, but no possible owner has this name",
@@ -309,7 +310,7 @@ PROBLEMS: Final[Messages] = {
         remedy="choose a free number: minor={free}",
     ),
     "pair_has_no_choice": Message(
-        "a {type} always has one standby, and goes on without it if it is lost, so it cannot keep `{property}`",
+        "a {type} always has one standby, and continues without it if it is lost, so it cannot keep `{property}`",
         cause="This property chooses among several replicas, or lets writes wait. This type has exactly two replicas.",
         remedy="leave the property out",
     ),
@@ -335,7 +336,7 @@ PROBLEMS: Final[Messages] = {
         remedy="set standbys={needed} or more, or lower synchronous_standbys and required_standbys",
     ),
     "commits_would_always_wait": Message(
-        "commits would wait for ever: required_standbys is {required}, but only {can} can be synchronous",
+        "commits would wait forever: required_standbys is {required}, but only {can} can be synchronous",
         cause="The primary and the nodes in `asynchronous_nodes` and `never_primary_nodes` do not count.",
         remedy="lower required_standbys, add possible owners, or name fewer nodes in asynchronous_nodes and "
         "never_primary_nodes",
@@ -348,7 +349,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "commits_will_wait": Message(
         "commits in group {group} will wait until enough replicas follow the primary",
-        cause="The property `required_standbys` forbids commits with fewer copies. Clients can still read.",
+        cause="The property `required_standbys` forbids commits with fewer replicas. Clients can still read.",
         remedy="see the replicas: quorate replica list {group!q}",
     ),
     "no_node_for_primary": Message(
@@ -384,7 +385,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "type_not_installed": Message(
         "resource {resource} has the type {type}, which is not installed on this node",
-        cause="The node that answers the request cannot check the resource without its type.",
+        cause="The node that handles the request cannot check the resource without its type.",
         remedy="install the resource type on every node that can run the resource",
     ),
     "unit_on_absent_nodes": Message(
@@ -407,15 +408,15 @@ PROBLEMS: Final[Messages] = {
         remedy="see which forms of units can be resources: docs/howto/services.md",
     ),
     "unit_stays_blocked": Message(
-        "this machine does not start {unit:UNIT}, because it was a resource of its former cluster",
-        cause="The service may still run in the cluster, or on another of its former nodes. If this machine started "
+        "this machine does not start {unit:UNIT}, because it was a resource of its previous cluster",
+        cause="The service may still run in the cluster, or on another of its previous nodes. If this machine started "
         "the unit at boot, the service would run twice.",
         remedy="if the unit should run here: sudo rm {file:FILE}; sudo systemctl daemon-reload",
     ),
     "units_stay_blocked": Message(
         "{machines:MACHINES} will not start {units:UNITS} any more, not even by hand",
         cause="A machine that leaves its cluster keeps the systemd units of the cluster blocked. Otherwise its next "
-        "boot would start a second copy of each service.",
+        "boot would start a second instance of each service.",
         remedy="to see how to lift the block, run on such a machine: quorate node state",
     ),
     "unit_usable_on_no_node": Message(

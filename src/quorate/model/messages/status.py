@@ -10,33 +10,34 @@ _FENCE_DEVICE: Final = (
     "create a fence device: quorate fence create NAME --agent AGENT --node NODE=PLUG (docs/howto/fencing.md)"
 )
 _HEARTBEATS_VITAL: Final = (
-    "No group stops, because the nodes renew their leases through the database. But heartbeats are needed to notice a "
-    "lost node fast."
+    "No group stops, because the nodes renew their leases through the cluster database. But heartbeats are needed to "
+    "notice a lost node fast."
 )
 
 PROBLEMS: Final[Messages] = {
     "database_silent": Message(
-        "the database has not answered this node for {age} s, so everything that the node shows is outdated",
-        cause="The database has no majority, or this node does not reach the database. The groups of the node "
-        "run on, because the node still has its lease.",
+        "the cluster database has not responded to this node for {age} s, so everything that the node shows is "
+        "outdated",
+        cause="The cluster database has no majority, or this node does not reach it. The groups of the node "
+        "keep running, because the node still has its lease.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_silent_and_lease_over": Message(
-        "the database has not answered this node for {age} s, so everything that the node shows is "
-        "outdated. The lease of the node has expired: the node runs no resources until the database "
-        "answers again",
+        "the cluster database has not responded to this node for {age} s, so everything that the node shows is "
+        "outdated. The lease of the node has expired: the node runs no resources until the cluster database "
+        "responds again",
         cause="Without a lease, the node cannot know if other nodes have already taken its groups.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_unread": Message(
-        "the database has not answered this node since its start {age} s ago, so the node has no data yet",
-        cause="The database has no majority, or this node does not reach the database.",
+        "the cluster database has not responded to this node since its start {age} s ago, so the node has no data yet",
+        cause="The cluster database has no majority, or this node does not reach it.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "database_unread_and_no_lease": Message(
-        "the database has not answered this node since its start {age} s ago, so the node has no data "
-        "yet. The node has no lease: it runs no resources until the database answers",
-        cause="The database has no majority, or this node does not reach the database.",
+        "the cluster database has not responded to this node since its start {age} s ago, so the node has no data "
+        "yet. The node has no lease: it runs no resources until the cluster database responds",
+        cause="The cluster database has no majority, or this node does not reach it.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
     "embedded_failure": Message(
@@ -66,14 +67,14 @@ PROBLEMS: Final[Messages] = {
         remedy="find out why so many nodes fail. Then resume failover: quorate cluster resume-failover",
     ),
     "fence_device_missing": Message(
-        "group {group} requires the proof 'fenced', but no fence device can switch off {nodes}. If a node "
+        "group {group} requires the proof 'fenced', but no fence device can power off {nodes}. If a node "
         "without a fence device fails, an operator must confirm that the node is off",
         cause="The property required_proof of the group demands that a lost node is fenced before the group starts "
         "elsewhere.",
         remedy=_FENCE_DEVICE,
     ),
     "fence_secret_missing": Message(
-        "fence device {device} cannot switch off any node: it has no value for {parameters}",
+        "fence device {device} cannot power off any node: it has no value for {parameters}",
         cause="Secret values are missing after a restore from a backup without a pass phrase.",
         remedy="set the missing values again: quorate fence set {device!q} {options}",
     ),
@@ -90,7 +91,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "group_suspended": Message(
         "group {group} is suspended, because {node!n} has no lease",
-        cause="The programs of the group are frozen, and its addresses are removed. The group goes on as soon as its "
+        cause="The programs of the group are frozen, and its addresses are removed. The group resumes as soon as its "
         "node has a lease again. It is killed if another node has taken it over, or after its `suspend_limit_s`.",
         remedy="repair the networks, or start the other nodes",
     ),
@@ -101,13 +102,13 @@ PROBLEMS: Final[Messages] = {
         remedy="choose with `quorate cluster set`: {long}, or {short}",
     ),
     "lease_too_short_for_pauses": Message(
-        "{node!n} {pause:stood still} for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
+        "{node!n} {pause:stalled} for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
         cause="Snapshots, live migrations and swapping stop a machine, and other nodes take its groups after its "
-        "lease. If the networks are silent, groups that cannot be suspended end with the lease.",
+        "lease. In a network outage, groups that cannot be suspended are killed when the lease expires.",
         remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
     ),
     "member_timings_wait": Message(
-        "the database member of {node!n} still runs with the timings of the former profile",
+        "the etcd member of {node!n} still runs with the timings of the previous profile",
         cause="A member takes new timings when it starts. The cluster restarts a member only if the others have a "
         "majority without it. Until then, the lease does not become shorter.",
         remedy="start the voters that are down; if all are up, run when it suits you: quorate node restart {node!q}",
@@ -135,7 +136,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "resource_restarts": Message(
         "resource {resource} was restarted {times} on {node!n}. It last failed{at: at TIME}: {detail}",
-        cause="The resource works at present, but has failed repeatedly within `restart_period_ms`.",
+        cause="The resource currently works, but has failed repeatedly within `restart_period_ms`.",
         remedy="see what happens if it fails again: quorate explain resource {resource!q}",
     ),
     "change_not_in_effect": Message(
@@ -163,8 +164,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "adoption_pending": Message(
         "the data in {folder} on {node!n} will replace all other data of group {group}",
-        cause="A restore or an adoption was confirmed, but the node has not carried it out yet. It keeps trying.",
-        remedy="wait; to keep the present data, name their node: quorate replica adopt {group!q} --node NODE",
+        cause="A restore or an adoption was confirmed, but the node has not executed it yet. It keeps trying.",
+        remedy="wait; to keep the current data, name their node: quorate replica adopt {group!q} --node NODE",
     ),
     "replica_stalled": Message(
         "the replica of resource {resource} on {node!n} makes no progress: {why}",
@@ -179,12 +180,12 @@ PROBLEMS: Final[Messages] = {
     ),
     "commits_wait": Message(
         "commits in group {group} wait: {why}",
-        cause="The property `required_standbys` forbids commits with fewer copies. Clients can still read.",
+        cause="The property `required_standbys` forbids commits with fewer replicas. Clients can still read.",
         remedy="{steps:start the nodes of the replicas, or lower required_standbys}",
     ),
     "restart_pending": Message(
         "resource {resource} needs a restart on {nodes}, to use {changes}",
-        cause="A running database can load most settings, but not these. It goes on as before, also in a failover.",
+        cause="A running database can load most settings, but not these. It continues as before, also in a failover.",
         remedy="restart the replicas, and then move the primary: quorate replica restart {group!q}",
     ),
     "group_waits_for_restart": Message(
@@ -193,18 +194,18 @@ PROBLEMS: Final[Messages] = {
         remedy="the cluster restarts it{at: at TIME}; see what helps: quorate explain group {group!q}",
     ),
     "heartbeats_blocked": Message(
-        "{node!n} reaches the database, but does not receive the heartbeats of {senders}",
+        "{node!n} reaches the cluster database, but does not receive the heartbeats of {senders}",
         cause=f"A firewall or a fault of the network blocks the heartbeats. {_HEARTBEATS_VITAL}",
         remedy="open UDP port {port} on {node!n}, and in every firewall on the way to it",
     ),
     "heartbeats_blocked_everywhere": Message(
-        "all nodes reach the database, but no node receives heartbeats of another node: they are blocked",
+        "all nodes reach the cluster database, but no node receives heartbeats of another node: they are blocked",
         cause=_HEARTBEATS_VITAL,
         remedy="open UDP port {ports} on all nodes, and in every firewall between them",
     ),
     "heartbeats_blocked_one_way": Message(
-        "{node!n} reaches the database, but does not receive the heartbeats of {senders}. The heartbeats of {node!n} "
-        "reach {hearers}",
+        "{node!n} reaches the cluster database, but does not receive the heartbeats of {senders}. The heartbeats of "
+        "{node!n} reach {hearers}",
         cause=f"The heartbeats are blocked in one direction only, usually by a firewall. {_HEARTBEATS_VITAL}",
         remedy="open UDP port {port} on {node!n}, and in every firewall on the way to it",
     ),
@@ -219,7 +220,7 @@ PROBLEMS: Final[Messages] = {
         remedy="write a shorter note, or several notes",
     ),
     "strict_source_check": Message(
-        "rp_filter is 1 on {nodes}, so a change of the network can stall the database",
+        "rp_filter is 1 on {nodes}, so a change of the network can stall the cluster database",
         cause="After a fault, two nodes can use different networks for some seconds. A strict reverse path filter "
         "drops their packets in this time.",
         remedy="on {nodes}: sysctl -w net.ipv4.conf.all.rp_filter=2; write the setting into a file in /etc/sysctl.d, "
@@ -231,13 +232,14 @@ PROBLEMS: Final[Messages] = {
         remedy="write down elsewhere what you found",
     ),
     "joining_node_hears_nothing": Message(
-        "{node!n} cannot be admitted: it reaches the database, but does not receive the heartbeats of {coordinator!n}",
+        "{node!n} cannot be admitted: it reaches the cluster database, but does not receive the heartbeats of "
+        "{coordinator!n}",
         cause="The coordinator admits a node only if heartbeats arrive in both directions.",
         remedy="open UDP port {port} on {node!n}, and in every firewall between this node and {coordinator!n}",
     ),
     "joining_node_not_heard": Message(
         "{node!n} cannot be admitted: its heartbeats do not reach {coordinator!n}",
-        cause="The node certainly runs, because its member of the database answers. The coordinator admits only "
+        cause="The node certainly runs, because its etcd member responds. The coordinator admits only "
         "a node whose heartbeats it receives.",
         remedy="open UDP port {port} on {node!n} and {coordinator!n}, and in every firewall between the two nodes",
     ),
@@ -291,8 +293,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_outside": Message(
         "{node!n} sends heartbeats, but does not take part in the cluster",
-        cause="The node runs, but has not asked to be admitted. It does not reach the database, or its version of "
-        "Quorate is too old.",
+        cause="The node runs, but has not asked to be admitted. It does not reach the cluster database, or its version "
+        "of Quorate is too old.",
         remedy="{steps:find the reason on the node: quorate status}",
     ),
     "type_versions_differ": Message(
@@ -303,21 +305,21 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_runs_former_version": Message(
         "{node!n} runs version {running}, but version {installed} is installed on its machine",
-        cause="An upgrade of the package does not restart a node, so that its groups run on.",
-        remedy="use {installed}, while all groups run on: quorate node upgrade {node!q} --wait",
+        cause="An upgrade of the package does not restart a node, so that its groups keep running.",
+        remedy="use {installed}, while all groups keep running: quorate node upgrade {node!q} --wait",
     ),
     "member_runs_former_etcd": Message(
-        "the database member of {node!n} runs etcd {running}, but etcd {installed} is installed on its machine",
+        "the etcd member of {node!n} runs etcd {running}, but etcd {installed} is installed on its machine",
         cause="An upgrade of etcd does not restart the member. `node upgrade` restarts only the member, and all groups "
-        "run on. If the other members have no majority without it, the node must restart.",
+        "keep running. If the other members have no majority without it, the node must restart.",
         remedy="use etcd {installed}: quorate node {verb:upgrade} {node!q} --wait",
     ),
     "node_not_upgraded": Message(
         "{node!n} keeps its version: {why}",
         cause="The node first tries if the installed version can take over. If it cannot, the node changes nothing.",
         remedy="do not restart the node now, because the installed version may not start. Repair the cause, or install "
-        "the former version again: apt install --allow-downgrades ./quorate_VERSION_amd64.deb. Then try again: quorate "
-        "node upgrade {node!q} --wait",
+        "the previous version again: apt install --allow-downgrades ./quorate_VERSION_amd64.deb. Then try again: "
+        "quorate node upgrade {node!q} --wait",
     ),
     "node_quarantined": Message(
         "{node!n} failed {times} within an hour and is in quarantine until {until}",
@@ -332,12 +334,12 @@ PROBLEMS: Final[Messages] = {
         remedy="find out why the node fails; {steps:end the quarantine: quorate node clear-quarantine NODE}",
     ),
     "record_damaged": Message(
-        "record {record} of the database cannot be read: {why}",
+        "record {record} of the cluster database cannot be read: {why}",
         cause="The cluster ignores a damaged record, so an object or a setting is missing.",
         remedy="restore a backup: quorate cluster restore FILE",
     ),
     "required_proof_missing": Message(
-        "group {group} does not run: it waits for the proof '{proof}' that it has ended on {node!n}. All "
+        "group {group} does not run: it waits for the proof '{proof}' that it has stopped on {node!n}. All "
         "that is known about the node: {known}",
         cause="The property required_proof of the group demands a stronger proof than the cluster has. The "
         "group starts on another node only after the cluster has the required proof.",
@@ -351,7 +353,7 @@ PROBLEMS: Final[Messages] = {
         "systemctl reboot",
     ),
     "node_daemon_stalled": Message(
-        "the service process of {node!n} does not work, so the states of its groups may be outdated",
+        "the daemon of {node!n} does not work, so the states of its groups may be outdated",
         cause="The node keeps its lease, and its resources keep running. But a resource that fails there is neither "
         "reported nor restarted.",
         remedy="see /var/log/quorate/service.log there, or reboot {node!n}: systemctl reboot",
@@ -360,7 +362,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} was confirmed as off for a forced quorum, but may still run groups",
         cause="It uses the cluster database from before. A node gives that up within seconds, unless it has version "
         "1.0 or a resource does not stop. No new cluster forms meanwhile, because groups would run twice.",
-        remedy="switch {node!n} off. If it has version 1.0, upgrade it before Quorate starts there again",
+        remedy="power off {node!n}. If it has version 1.0, upgrade it before Quorate starts there again",
     ),
     "node_cannot_stop_resources": Message(
         "{node!n} has lost its lease, and one of its resources does not stop, so it cannot join again",
@@ -378,7 +380,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "resource_on_probation": Message(
         "resource {resource} is on probation: it has never worked with its settings, so they may be wrong ({detail})",
-        cause="The resource has never been online with its present configuration. So the configuration is probably "
+        cause="The resource has never been online with its current configuration. So the configuration is probably "
         "wrong. Its group tries other nodes only after a late retry, and never for a new resource in a working group.",
         remedy="check its settings: quorate resource show {resource!q}. Then start "
         "it again: quorate resource start {resource!q}. Or move the group to another node",
@@ -386,8 +388,8 @@ PROBLEMS: Final[Messages] = {
     "resource_found_elsewhere": Message(
         "resource {resource} should not run on {node}, but {found:RESULT}",
         cause="Each node asks the OCF agents if their services run there. The cluster stops only what it has started "
-        "itself, and nothing during maintenance. Somebody else may have started this copy, for example a systemd unit "
-        "at boot.",
+        "itself, and nothing during maintenance. Somebody else may have started this instance, for example a systemd "
+        "unit at boot.",
         remedy="stop the service on {node}, and disable its unit there; this warning ends within a minute",
     ),
     "unmanaged_server_runs": Message(
@@ -409,7 +411,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "unit_requires_proof": Message(
         "{unit:UNIT} requires the proof 'watchdog', because it {reason:REASON}",
-        cause="To kill the processes of this unit does not end it. Only its stop commands do, and a node that has "
+        cause="To kill the processes of this unit does not stop it. Only its stop commands do, and a node that has "
         "failed may never run them.",
         remedy="make sure that each node has a watchdog or a fence device: docs/howto/fencing.md",
     ),

@@ -9,7 +9,7 @@ from quorate.model.messages.message import Message, Messages
 PROBLEMS: Final[Messages] = {
     "validation_address_twice": Message(
         "another machine also uses the address {address} of {machine}: {hardware}",
-        cause="A machine on the same network has answered for this address. Packets to the address reach one of the "
+        cause="A machine on the same network has responded for this address. Packets to the address reach one of the "
         "two machines by chance. The message shows the hardware address of the other machine.",
         remedy="find the other machine by its hardware address, and give one of the two machines another address. To "
         "remove the address here: ip address del {address}/PREFIX dev {interface}",
@@ -17,26 +17,26 @@ PROBLEMS: Final[Messages] = {
     "validation_cannot_wait": Message(
         "this machine cannot wait for others at TCP port {port}: {problem}",
         cause="Another program uses the port, for example a node of a cluster.",
-        remedy="end this program, or use ssh instead: quorate validate HOST...",
+        remedy="stop this program, or use ssh instead: quorate validate HOST...",
     ),
     "validation_clock_not_synchronised": Message(
-        "nothing keeps the clock of {machine} right",
-        cause="The kernel reports that no time service has set the clock. In the end, certificates and tokens would "
+        "NTP is not running on {machine}",
+        cause="The kernel reports that NTP has not synchronized the clock. In the end, certificates and tokens would "
         "seem to be invalid, and the times in logs would not fit together.",
-        remedy="install a time service on {machine}: apt install systemd-timesyncd; in a virtual machine, the host can "
+        remedy="install an NTP client on {machine}: apt install systemd-timesyncd; in a virtual machine, the host can "
         "set the clock instead. `timedatectl` shows if the clock is synchronised",
     ),
     "validation_clocks_differ": Message(
         "the clock of {ahead} is {seconds} s ahead of the clock of {behind}",
         cause="The two clocks were read at the same time. Leases do not depend on the time of day. But a machine "
         "cannot join if its clock is wrong by a day, and the times in logs do not fit together.",
-        remedy="let a time service set both clocks: timedatectl set-ntp true",
+        remedy="synchronize both clocks with NTP: timedatectl set-ntp true",
     ),
     "validation_disk_slow": Message(
         "the disk of {machine} needs {time_ms} ms until a small write is durable; more than {limit_ms} ms is too slow",
         cause="Every change of the cluster waits until a majority of the voters has written it to the disk. A slow "
         "disk also causes elections in the cluster database.",
-        remedy="put /var/lib/quorate on a faster disk, or end the programs that keep this disk busy",
+        remedy="put /var/lib/quorate on a faster disk, or stop the programs that keep this disk busy",
     ),
     "validation_disk_not_shared": Message(
         "{machine} does not see the reservation of {disk} that {holder} has made",
@@ -46,8 +46,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "validation_folder_not_shared": Message(
         "{machine} does not see the files that another machine creates in {path}",
-        cause="The folder is not the same one on both machines, or it is not mounted on one of them.",
-        remedy="mount the same shared folder at {path} on all machines: findmnt --target {path}",
+        cause="The directory is not the same one on both machines, or it is not mounted on one of them.",
+        remedy="mount the same shared directory at {path} on all machines: findmnt --target {path}",
     ),
     "validation_host_name_twice": Message(
         "several machines have the host name {host_name}: {machines}",
@@ -64,8 +64,8 @@ PROBLEMS: Final[Messages] = {
     "validation_lock_not_shared": Message(
         "{machine} gets a lock in {path} although another machine holds it",
         cause="Each machine keeps its locks for itself, for example with the mount option nolock or local_lock. As a "
-        "quorum storage, this folder would let two halves of a cluster work at the same time.",
-        remedy="mount the folder without the options nolock and local_lock: findmnt --target {path}",
+        "quorum storage, this directory would let two halves of a cluster work at the same time.",
+        remedy="mount the directory without the options nolock and local_lock: findmnt --target {path}",
     ),
     "validation_machine_id_twice": Message(
         "these machines have the same machine id: {machines}",
@@ -81,7 +81,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "validation_machine_silent": Message(
         "{machine} cannot be validated: {problem}",
-        cause="The command did not get an answer from `quorate validate` on this machine.",
+        cause="The command did not get a response from `quorate validate` on this machine.",
         remedy="{step}. This must work without a question: ssh {login!q} quorate --version",
     ),
     "validation_name_is_loopback": Message(
@@ -119,14 +119,14 @@ PROBLEMS: Final[Messages] = {
     ),
     "validation_not_on_a_node": Message(
         "this machine has no heartbeat key of a cluster: {problem}",
-        cause="The nodes answer test packets of new machines only if a node has signed them with this key, which only "
-        "root can read.",
-        remedy="give the command on a node of the cluster, as root: sudo quorate validate --join HOST",
+        cause="The nodes respond to test packets of new machines only if a node has signed them with this key, which "
+        "only root can read.",
+        remedy="run the command on a node of the cluster, as root: sudo quorate validate --join HOST",
     ),
     "validation_node_silent": Message(
-        "{node!n} has not answered, so its machine is not checked",
+        "{node!n} has not responded, so its machine is not checked",
         cause="The node is down, is busy, or has a release without this question.",
-        remedy="`quorate node show {node!q}` shows the state and the release of the node. When it is up, give the "
+        remedy="`quorate node show {node!q}` shows the state and the release of the node. When it is up, run the "
         "same command again",
     ),
     "validation_one_network": Message(
@@ -142,7 +142,7 @@ PROBLEMS: Final[Messages] = {
     "validation_port_in_use": Message(
         "another program uses port {port}: {program}",
         cause="The node needs this port. The message shows the name and the number of the process, if it can be seen.",
-        remedy="end this program, or choose another port with the option --port when you create the cluster",
+        remedy="stop this program, or choose another port with the option --port when you create the cluster",
     ),
     "validation_ports_blocked": Message(
         "packets from {senders} do not reach {machine} over network {network} at these ports: {ports}",
@@ -159,7 +159,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "validation_report_not_written": Message(
         "report {file} cannot be written: {problem}",
-        cause="The checks have run, but the HTML file cannot be made.",
+        cause="The checks have run, but the HTML file cannot be written.",
         remedy="choose another file with --html",
     ),
     "validation_reservation_not_tried": Message(
@@ -177,15 +177,15 @@ PROBLEMS: Final[Messages] = {
         "connect the disk again",
     ),
     "validation_round_trip_long": Message(
-        "an answer between {sender} and {receiver} takes {time_ms} ms over network {network}; more than {limit_ms} ms "
-        "is too long for the profile `default`",
-        cause="The profile of a cluster says how often the members of the cluster database exchange messages.",
+        "a round trip between {sender} and {receiver} takes {time_ms} ms over network {network}; more than {limit_ms} "
+        "ms is too long for the profile `default`",
+        cause="The profile of a cluster says how often the etcd members exchange messages.",
         remedy="create the cluster with --profile wide, or connect the machines by a faster network",
     ),
     "validation_storage_not_checked": Message(
         "{machine} has not checked {path}",
         cause="Each machine checks only the paths that were given there, and a node of a cluster checks none. So it is "
-        "not known if all machines see the same folder or disk.",
+        "not known if all machines see the same directory or disk.",
         remedy="give `--storage {path}` on each machine, or copy the whole command that --wait-for prints",
     ),
     "validation_strict_source_check": Message(

@@ -8,24 +8,24 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "forced_quorum_changed": Message(
-        "the database was changed by another command at the same time",
+        "the cluster database was changed by another command at the same time",
         cause="The lost voters are already removed. Only the record of the forced quorum is missing.",
         remedy="run the same command again",
     ),
     "forced_quorum_not_written": Message(
-        "the database did not accept the change: {problem}",
+        "the cluster database did not accept the change: {problem}",
         cause="The lost voters are already removed. Only the record of the forced quorum is missing.",
         remedy="run the command again; it continues where it stopped",
     ),
     "forcing_data_unusable": Message(
-        "no database member can be created from the data in {path}: {problem}",
+        "no etcd member can be created from the data in {path}: {problem}",
         cause="The previous member of this node cannot be elected, so quorum is forced with a copy of its data file.",
         remedy="if the disk is full, free some space and run the command again. Otherwise, run it on another node, or "
         "restore a backup",
     ),
     "forcing_member_ended": Message(
-        "database member {member} ended: {line}",
-        cause="To force quorum, this machine starts its own database member, and temporary members for lost "
+        "etcd member {member} exited: {line}",
+        cause="To force quorum, this machine starts its own etcd member, and temporary members for lost "
         "nodes. LINE is the last line of the member's log.",
         remedy="nothing was changed; make sure that the machines of all lost nodes are off, then run the command again",
     ),
@@ -46,7 +46,7 @@ PROBLEMS: Final[Messages] = {
         remedy="use another path for the light witness",
     ),
     "light_witness_silent": Message(
-        "the light witness at {path} does not answer: {problem}",
+        "the light witness at {path} does not respond: {problem}",
         cause="Before quorum is forced, the light witness must name this node, so that a lost node cannot start alone.",
         remedy="check that this node can reach the light witness; or declare the light witness lost, too: "
         "--without quorum",
@@ -57,8 +57,8 @@ PROBLEMS: Final[Messages] = {
         remedy="check that the light witness exists, and that every node can reach it",
     ),
     "light_witness_waits": Message(
-        "this node does not go on alone: {reason}",
-        cause="The other node does not answer. Only one of the two nodes may continue, and it is not certain that "
+        "this node does not continue alone: {reason}",
+        cause="The other node does not respond. Only one of the two nodes may continue, and it is not certain that "
         "this node may.",
         remedy="start the other node, or check that this node can reach the light witness",
     ),
@@ -68,13 +68,13 @@ PROBLEMS: Final[Messages] = {
         remedy="name only other nodes with --without",
     ),
     "no_database_copy": Message(
-        "{node!n} has no database member, so quorum cannot be forced with its data",
-        cause="Quorum is forced with the data of the database member on the node on which the command runs.",
+        "{node!n} has no etcd member, so quorum cannot be forced with its data",
+        cause="Quorum is forced with the data of the etcd member on the node on which the command runs.",
         remedy="run this command on a node that had a vote",
     ),
     "no_leader": Message(
-        "the database had no leader after {limit_s} s",
-        cause="The database member of this node was not elected. A lost node that still runs can prevent this.",
+        "the cluster database had no leader after {limit_s} s",
+        cause="The etcd member of this node was not elected. A lost node that still runs can prevent this.",
         remedy="nothing was changed; make sure that the machines of all lost nodes are off, then run the command again",
     ),
     "nothing_to_force": Message(
@@ -95,17 +95,17 @@ PROBLEMS: Final[Messages] = {
     ),
     "voter_not_named": Message(
         "every other voter must be named as lost; not named: {voters}",
-        cause="The named voters lose their votes for good. So the command never assumes that a voter is lost.",
+        cause="The named voters lose their votes permanently. So the command never assumes that a voter is lost.",
         remedy="if these voters can be started, start them instead: with a majority, you do not have to force quorum",
     ),
     "voters_not_removed": Message(
         "some of the lost voters could not be removed",
-        cause="The database did not accept a removal within one minute.",
+        cause="The cluster database did not accept a removal within one minute.",
         remedy="run the command again; it continues where it stopped",
     ),
     "voters_not_reported": Message(
-        "the database member of {node!n} did not report its voters within {limit_s} s",
-        cause="The database member of this node was started to force quorum, but it did not answer in time.",
+        "the etcd member of {node!n} did not report its voters within {limit_s} s",
+        cause="The etcd member of this node was started to force quorum, but it did not respond in time.",
         remedy="nothing was changed; run the command again",
     ),
     "witness_already": Message(
@@ -114,7 +114,7 @@ PROBLEMS: Final[Messages] = {
         remedy="leave the cluster first: quorate witness leave {cluster_id}",
     ),
     "witness_answer_invalid": Message(
-        "the answer of cluster {cluster} is not valid; nothing was changed",
+        "the response of cluster {cluster} is not valid; nothing was changed",
         cause="The id, the name or the profile of the cluster has an unknown form.",
         remedy="check that both machines have the same release of Quorate, and that the token is from your cluster",
     ),
@@ -143,7 +143,7 @@ PROBLEMS: Final[Messages] = {
         remedy="run quorate witness leave {cluster_id} --force, then join again with a new token",
     ),
     "witness_unreachable": Message(
-        "no witness host of this cluster answers at {address}: {problem}",
+        "no witness host of this cluster responds at {address}: {problem}",
         cause="The witness host is tested from this node before it is configured.",
         remedy="on the witness host: quorate witness join - --address ..., then quorate witness serve",
     ),
@@ -154,7 +154,7 @@ PROBLEMS: Final[Messages] = {
         remedy="check on a node that the cluster does not count this vote (quorate quorum show), then add --force",
     ),
     "witness_vote_unknown": Message(
-        "it is not known if cluster {cluster} still counts the vote of this witness host: no answer from {nodes}",
+        "it is not known if cluster {cluster} still counts the vote of this witness host: no response from {nodes}",
         cause="A witness host leaves a cluster only if a majority of the nodes confirms that the witness host "
         "has no vote.",
         remedy="check that the nodes of the cluster run, and that quorate witness serve runs here. Then try "

@@ -50,15 +50,15 @@ class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
 DESCRIPTIONS: Final = {
     "api_port": "Port of the REST API, with mutual TLS. The other nodes connect to it, so change it with care.",
     "heartbeat_port": "UDP port for heartbeats between nodes.",
-    "client_port": "Port of this node's database member for the services of all nodes.",
-    "peer_port": "Port for the connections between database members.",
+    "client_port": "Port of this node's etcd member for the daemons of all nodes.",
+    "peer_port": "Port for the connections between etcd members.",
     "console_port": "Port of the web console, for browsers. 0: this node has no web console.",
-    "etcd": "Path of the etcd binary. Empty: search the usual folders.",
+    "etcd": "Path of the etcd binary. Empty: search the usual directories.",
     "allow_untested_etcd": "Accept a series of etcd that is newer than those with which Quorate was tested.",
-    "fence_agents": "Folder of the fence agents. This node runs no fence agent from another folder.",
+    "fence_agents": "Directory of the fence agents. This node runs no fence agent from another directory.",
     "realtime_priority": "Real-time priority of the sentinel. 0: none.",
     "lock_memory": "Lock the sentinel's memory, so that the kernel does not swap it out.",
-    "address_guard": "Let the kernel block service addresses when this node may no longer run them (root, nftables).",
+    "address_guard": "Let the kernel block virtual IPs when this node may no longer run them (root, nftables).",
     "manage_fabric": "Add this node's fabric address, and the routes to the fabric addresses of other nodes (root).",
     "link_wait_s": (
         "Longest wait, in seconds, for network links after a start, before this node forms a cluster. 0: none."
@@ -70,7 +70,8 @@ DESCRIPTIONS: Final = {
     "log_level": "Lowest level in the log: debug, info, warning or error. Empty: as log_level of the cluster.",
     "shutdown_limit_s": "Longest wait, in seconds, until groups have left this node when it is stopped.",
     "upgrade_automatically": (
-        "After a new version was installed, continue with it by itself, while all groups run on. One node at a time."
+        "After a new version was installed, continue with it by itself, while all groups keep running. One node at a "
+        "time."
     ),
     "proxy": "HTTP proxy for webhooks, object stores, clouds and image pulls, such as http://proxy:3128. Empty: none.",
     "no_proxy": "Hosts, domains and subnets that this node reaches without the proxy, separated by commas.",

@@ -115,7 +115,7 @@ class Freezer:
             addresses = [held for held in self._holdings.held if isinstance(held, AddressHolding)]
             routes = static_routes() if addresses else []
             if routes is None:
-                log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are ended")
+                log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
                 self._give_up(addresses)
             if len(addresses) <= FEW_ADDRESSES or not block_addresses():
                 self._remove_addresses()
@@ -124,7 +124,7 @@ class Freezer:
         self._lost_routes = [route for route in routes or () if route not in left]
         self._end_others(self._holdings.held)
         self._is_settled, self._check_at = False, 0.0
-        log(f"{FREEZES}: {len(self._kept)}; all other groups are ended")
+        log(f"{FREEZES}: {len(self._kept)}; all other groups are killed")
 
     def keep_only(self, groups: frozenset[str]) -> None:
         """Start killing all frozen groups except these."""
@@ -189,7 +189,7 @@ class Freezer:
     def _require_nothing_outside(self, inside: set[int]) -> None:
         """Raise CannotSuspend if a frozen process has a child in another cgroup, for example after `su`."""
         if left := next(filter(self._runs_outside, children_of(inside)), None):
-            raise CannotSuspend(f"process {left} has left the control group of its resource")
+            raise CannotSuspend(f"process {left} has left the cgroup of its resource")
 
     def _runs_outside(self, pid: int) -> bool:
         folder = control_groups.folder_of_process(pid)
@@ -246,7 +246,7 @@ class Freezer:
             control_groups.freeze(self._group, frozen=False)
             for unit in self._frozen_units:
                 control_groups.freeze(_folder_of(unit), frozen=False)
-        log(f"the lease is back after {frozen_s:.1f} s; groups that go on: {len(self._kept)}")
+        log(f"the lease is back after {frozen_s:.1f} s; groups that resume: {len(self._kept)}")
         self._forget()
 
     def kill_all(self) -> None:

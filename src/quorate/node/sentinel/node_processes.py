@@ -37,7 +37,7 @@ SERVICE_PROGRAM: Final = python_module("quorate.node.service.service")
 FORMER_SERVICE: Final = "former-service"
 """The process name of the previous release's daemon, which works until this release's daemon has started."""
 CONSOLE: Final = "console"
-SERVICE_HANGS: Final = "the service has not responded"
+SERVICE_HANGS: Final = "the daemon has not responded"
 """The prefix of the log line about a hung daemon. The lab counts these lines."""
 
 
@@ -84,10 +84,10 @@ class NodeProcesses:
             groups = self.children.groups = divide_group()
         except NotDivided as why:
             self.cannot_suspend = str(why)
-            log(f"no group can be suspended, and service and database have no processor weight: {why}")
+            log(f"no group can be suspended, and the daemon and etcd have no CPU weight: {why}")
             return None
         if not groups.has_weights:
-            log(f"service and database have no processor weight: {groups.top} does not have the controller for it")
+            log(f"the daemon and etcd have no CPU weight: {groups.top} does not have the controller for it")
         if not (groups.resources / "cgroup.kill").exists():
             self.cannot_suspend = "the kernel is older than Linux 5.14"
         return None if self.cannot_suspend else groups.resources
@@ -140,7 +140,7 @@ class NodeProcesses:
     def kill_hanging(self, now: float) -> None:
         """Kill the processes that are stopped by SIGSTOP, or that ignore a request to exit."""
         for name in self.children.hanging(now):
-            log(f"process {name} was suspended, or did not end on request, for {HANG_LIMIT_S:.0f} s; it is killed")
+            log(f"process {name} was suspended, or did not exit on request, for {HANG_LIMIT_S:.0f} s; it is killed")
             self.children.kill(name)
 
     def report(self) -> None:

@@ -51,7 +51,7 @@ from quorate.wire import seen_logs
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.lease_page import LeaseWriter, incarnation_hash
 
-ENDS_RESOURCES: Final = "ending all programs and addresses"
+ENDS_RESOURCES: Final = "killing all programs and removing all addresses"
 """The prefix of the log line about terminating all resources. The lab counts these lines."""
 STOPPING: Final = "the node is stopping"
 CHILD_END_LIMIT_S: Final = 5.0
@@ -227,7 +227,7 @@ class Sentinel:
         self._stop_limit_at = former.end.limit_at
         if former.end.begun:
             self._end_node()
-        log("the sentinel has replaced its program; no lease has ended")
+        log("the sentinel has replaced its program; no lease has expired")
 
     def _state(self) -> HandOver | None:
         """Return the state for a re-exec, or None while something is in progress that cannot be handed over."""
@@ -306,12 +306,15 @@ class Sentinel:
         if due_report is not None:
             self._service_connection.send(due_report)
         if self._stop_limit_at and now >= self._stop_limit_at:
-            log("the service did not stop in time; the sentinel ends all programs and addresses of this node")
+            log(
+                "the daemon did not stop in time; the sentinel kills all programs and removes all addresses of this "
+                "node"
+            )
             self._end_node()
         if self._kill_at and now >= self._kill_at:
             self._kill_at = 0.0
             for name in self._processes.children.running():
-                log(f"process {name} does not end; it is killed")
+                log(f"process {name} does not exit; it is killed")
                 self._processes.children.kill(name)
 
     def _carry_out(self) -> None:
@@ -437,7 +440,7 @@ class Sentinel:
                 else:
                     self.loop.stopping(now)
             case _:
-                log(f"the service sent {type(message).__name__}, which only the sentinel may send")
+                log(f"the daemon sent {type(message).__name__}, which only the sentinel may send")
 
     # ---------------------------------------------------------------- lease expiry
 
@@ -552,7 +555,7 @@ def main() -> int:
             "'quorate node join'"
         )
         for folder in archived_states(file_paths):
-            log(f"this machine was a node before; its former files are in {folder}")
+            log(f"this machine was a node before; its previous files are in {folder}")
         return 4
     former = None
     try:

@@ -56,9 +56,9 @@ class WatchdogFeeder:
         else:
             try:
                 open_watchdog(Path(str(left.get("path", ""))), self._now).disarm()
-                log("a former sentinel had left the watchdog armed; it is disarmed now")
+                log("a previous sentinel had left the watchdog armed; it is disarmed now")
             except (OSError, WatchdogRefused) as problem:
-                log(f"a former sentinel had left the watchdog armed, and it cannot be disarmed: {problem}")
+                log(f"a previous sentinel had left the watchdog armed, and it cannot be disarmed: {problem}")
         self._note.unlink(missing_ok=True)
 
     def arm(self) -> None:
@@ -99,7 +99,7 @@ class WatchdogFeeder:
         if self._device is None:
             return
         if not safe:
-            log("some programs or addresses do not end: the watchdog stays armed and will reset this machine")
+            log("some programs or addresses cannot be removed: the watchdog stays armed and will reset this machine")
             return
         try:
             self._device.disarm()

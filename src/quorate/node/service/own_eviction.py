@@ -64,7 +64,7 @@ class OwnEviction:
                     await self._context.stepped()
         except TimeoutError:
             log.warning(
-                "own eviction", detail="the cluster has not removed this node yet; it ends, and is removed without it"
+                "own eviction", detail="the cluster has not removed this node yet; it stops, and is removed without it"
             )
 
     def _end_unlisted_node(self) -> None:
@@ -80,8 +80,8 @@ class OwnEviction:
                 detail=f"cluster {name} does not list this node, and does not say that it was evicted; it takes no "
                 "part",
                 code="node_not_listed",
-                remedy="the database may be an old copy; to use this machine again: stop the node, then quorate "
-                "node cleanup --yes",
+                remedy="the cluster database may be an old copy; to use this machine again: stop the node, then "
+                "quorate node cleanup --yes",
             )
 
     def evicted(self, record: EvictedNode) -> None:
@@ -98,7 +98,7 @@ class OwnEviction:
             detail=f"{evicted} by {by}",
             code="node_evicted",
             where=str(context.file_paths.state),
-            remedy="the state folder of this machine was renamed and kept; to let the machine join again: quorate "
+            remedy="the state directory of this machine was renamed and kept; to let the machine join again: quorate "
             "token create on a node of the cluster, then quorate node join here",
         )
         self._run_loop.end(stop_node=True, archive_state=f"node-{record.node}")

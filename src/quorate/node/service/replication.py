@@ -53,7 +53,7 @@ class Replication:
             except Compacted:
                 continue
             except StoreError as problem:
-                log.retry("replication", detail=f"the database cannot be read: {problem}")
+                log.retry("replication", detail=f"the cluster database cannot be read: {problem}")
                 self._limit_s = min(2 * self._limit_s, READ_LONGEST_S)  # a large store may need more time
                 await asyncio.sleep(READ_PAUSE_S)
 
@@ -68,14 +68,15 @@ class Replication:
         if schema.value != SCHEMA:
             log.error(
                 "replication",
-                detail="the database contains records of another release of Quorate; this node does not read them",
+                detail="the cluster database contains records of another release of Quorate; this node does not read "
+                "them",
                 code="schema_differs",
                 remedy="install the release that the other nodes have",
             )
             await asyncio.sleep(FOREIGN_PAUSE_S)
             return
         if self._is_replaced(snapshot):
-            raise StoreUnavailable("the member that answered has the data from before a forced quorum")
+            raise StoreUnavailable("the member that responded has the data from before a forced quorum")
         formed = self._context.file_paths.cluster_formed
         if not formed.exists():  # from now on, a missing data directory means data loss
             await in_thread(write_file, formed, self._context.identity.cluster_id.encode())
@@ -106,10 +107,10 @@ class Replication:
         if file_paths.cluster_formed.exists():
             log.warning(
                 "replication",
-                detail="the database holds nothing of this cluster, which has had one; nothing is written",
+                detail="the cluster database holds nothing of this cluster, which has had one; nothing is written",
                 code="store_foreign_or_emptied",
                 where=str(file_paths.store),
-                remedy="restore the database folder of this node",
+                remedy="restore the etcd data directory of this node",
             )
             await asyncio.sleep(FOREIGN_PAUSE_S)
             return

@@ -82,7 +82,7 @@ class Shutdown:
                 while not self._decisions.left:
                     await context.stepped()
         except TimeoutError:
-            log.warning("shutdown", detail="the node could not leave in time; its sentinel ends the rest")
+            log.warning("shutdown", detail="the node could not leave in time; its sentinel kills the rest")
         if after is not None:
             await after()
         else:
@@ -139,7 +139,9 @@ class Shutdown:
             try:
                 await context.store.commit([guard(key, known)], [Put(key, encode(intent))])
             except StoreError as problem:
-                log.retry("shutdown", detail=f"the database cannot record yet that the node is stopping: {problem}")
+                log.retry(
+                    "shutdown", detail=f"the cluster database cannot record yet that the node is stopping: {problem}"
+                )
                 await asyncio.sleep(10 * CHECK_INTERVAL_S)
             await asyncio.sleep(CHECK_INTERVAL_S)
 

@@ -46,7 +46,7 @@ class BackupTask:
         self._view = context.view
         self._store = context.store
         self._take = take
-        self._disk = DiskWork("the folder of scheduled backups", DISK_LIMIT_S)
+        self._disk = DiskWork("the directory of scheduled backups", DISK_LIMIT_S)
         self._last: tuple[Known[BackupStatus] | None, BackupStatus] | None = None
         """The result of this node's last backup, and the stored record that it replaces."""
 

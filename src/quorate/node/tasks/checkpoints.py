@@ -161,7 +161,9 @@ class CheckpointTask:
                     raise
                 # The resource was online here under the same assignment. So the local files are the newest, even if the
                 # store cannot be read.
-                log.info("checkpoint", detail=f"{point.path} is not changed, because the database cannot be read")
+                log.info(
+                    "checkpoint", detail=f"{point.path} is not changed, because the cluster database cannot be read"
+                )
                 return
             if watched.is_unsaved and watched.token == command.token and _same_content(watched.state, stored.state):
                 log.info("checkpoint", detail=f"{point.path} is not changed, because it is newer than the saved files")

@@ -97,7 +97,7 @@ class LocalAlertTask:
     def _trouble(self) -> str:
         """Return why ordinary alerts do not work, as a phrase to follow the node's name, or "" if they work."""
         if not self._context.replica_updated_at or self._context.replica_age_s() >= SILENT_S:
-            return "has had no answer from the cluster database"
+            return "has had no response from the cluster database"
         if self._cannot_record():
             return "has been unable to record alerts"
         return "" if has_coordinator(self._context.report) else "has had no coordinator"
@@ -168,7 +168,7 @@ class LocalAlertTask:
         """Load the receivers from the snapshot. The thread sets them itself, because it can outlast the timeout."""
         copy, found = read_copy(self._paths.database_copy), list[AlertReceiver]()
         if copy is None or copy.manifest.cluster_id != self._context.identity.cluster_id:
-            log.warning("alert", detail="nobody is told: this node has no usable local copy of the cluster database")
+            log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")
         else:
             for entry in (entry for entry in copy.entries if entry.key.startswith(keys.SPEC_ALERT)):
                 with contextlib.suppress(Damaged):

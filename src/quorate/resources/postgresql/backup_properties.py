@@ -36,7 +36,7 @@ BACKUP_PROPERTIES: Final = (
             name=name,
             kind=PropertyKind.STRING,
             default=default,
-            words=f"when the primary makes {kind} backup, as in a crontab; never if this is empty",
+            words=f"when the primary creates {kind} backup, as in a crontab; never if this is empty",
             takes_effect=TakesEffect.AT_ONCE,
         )
         for name, kind, default in (
@@ -56,7 +56,7 @@ BACKUP_PROPERTIES: Final = (
         name="copy_from_backup",
         kind=PropertyKind.BOOLEAN,
         default=False,
-        words="true if a replica that needs a full copy first tries the newest backup, to spare the primary",
+        words="true if a replica that needs a base backup first tries the newest backup, to spare the primary",
         takes_effect=TakesEffect.AT_ONCE,
     ),
 )

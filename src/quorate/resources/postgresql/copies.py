@@ -91,7 +91,7 @@ class Copies:
             end = await self._server.run(*shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *folders))
             if end.exit_code != 0:
                 user = self._server.settings.user
-                raise ResourceFailed(f"a tablespace needs an empty folder that belongs to {user} ({end.text})")
+                raise ResourceFailed(f"a tablespace needs an empty directory that belongs to {user} ({end.text})")
 
     async def _ask(
         self, primary: Replica, *statements: str, limit_s: float, settings: Settings | None = None
@@ -103,7 +103,7 @@ class Copies:
                     for statement in statements:
                         rows += await session.ask(statement)
         except TimeoutError:
-            raise QueryFailed(f"no answer within {limit_s:g} s") from None
+            raise QueryFailed(f"no response within {limit_s:g} s") from None
         return rows
 
     async def _log_in(self, primary: Replica, settings: Settings) -> Session:
@@ -130,7 +130,7 @@ class Copies:
         try:
             tablespaces = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
         except QueryFailed as problem:
-            raise ResourceFailed(f"the primary does not answer: {problem}") from problem
+            raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         await self._folders.replaceable(self._server.settings, tablespaces)
         return tablespaces
 
@@ -166,16 +166,16 @@ class Copies:
                 # pg_rewind sees a new timeline only after the primary's first checkpoint.
                 await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
             except QueryFailed as problem:
-                raise ResourceFailed(f"the primary does not answer: {problem}") from problem
+                raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         assert self._logins.accepted is not None
         source = connection(primary, self._logins.accepted, self._server.settings, str(self._folders.run))
         folders = await self._folders.begin_copy(self._server.settings, tablespaces)
-        reason = await self._rewind(source) if found.usable else "there was no usable copy"
+        reason = await self._rewind(source) if found.usable else "there was no usable replica"
         if reason and self._server.settings.copy_from_backup:
             await self._empty("restoring a backup", folders)
             reason = "" if await from_backup() else reason
         if reason:
-            self._context.log(f"getting a full copy from {primary.node}: {reason}")
+            self._context.log(f"getting a base backup from {primary.node}: {reason}")
             await self._copy(primary, source, folders)
 
     async def _require_same_database(self, primary: Replica) -> None:
@@ -207,7 +207,7 @@ class Copies:
         end = await self._recover()
         self.progress = ""
         if end.exit_code != 0:
-            raise ResourceFailed(f"the database of a former replica cannot be used: {end.text}")
+            raise ResourceFailed(f"the database of a previous replica cannot be used: {end.text}")
 
     async def _unlock(self, *files: str) -> None:
         """Remove a stale lock file and these files from the data directory.
@@ -225,7 +225,7 @@ class Copies:
 
     async def _recover(self) -> CallEnd:
         folders = (self._server.settings.data_folder, str(self._folders.run))
-        return await self._run("reading the log", *shell_command(RECOVER, *folders, self._server.program))
+        return await self._run("replaying the WAL", *shell_command(RECOVER, *folders, self._server.program))
 
     async def _copy(self, primary: Replica, source: str, folders: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings

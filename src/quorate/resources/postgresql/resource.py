@@ -177,7 +177,7 @@ class Postgresql(ReplicatedType):
         await self._renew_settings()
         await self.seal()
         while self._sealed_at is None and await self._standby_position() is None:
-            report_waiting(self.context, "reading the log")
+            report_waiting(self.context, "replaying the WAL")
             if self._log.refusal or not self._server.running:
                 reason = self._log.refusal or await self._server.why_not_started()
                 raise ResourceFailed(f"PostgreSQL does not start with the adopted data: {reason}")
@@ -215,7 +215,7 @@ class Postgresql(ReplicatedType):
             await self._setting.write(primary)
             await self._server.start(standby=True)
             # The copied files become consistent only by replaying the primary's WAL.
-            self._copies.progress = "reading the log of the primary"
+            self._copies.progress = "replaying the WAL of the primary"
             await wait_with_progress(self.context, self._copies.progress, self._become_whole(primary))
         await self._folders.end_copy(settings)
         self._stands_by, self._is_sealed, self._sealed_at = True, False, None
@@ -234,7 +234,7 @@ class Postgresql(ReplicatedType):
             await self._copies.ask(primary)
             await self._setting.write_credentials()
             if await self._server.misses_log():
-                raise ResourceFailed(f"{primary.node} has removed WAL that the copy needs; raise wal_keep_size")
+                raise ResourceFailed(f"{primary.node} has removed WAL that the base backup needs; raise wal_keep_size")
 
     # ---------------------------------------------------------------- standby
 
@@ -277,7 +277,7 @@ class Postgresql(ReplicatedType):
         """Follow the primary if this replica can catch up from it. Return False if that is not known yet."""
         if self._followed is not None:
             if not self._server.running:
-                raise ResourceFailed(f"the standby has ended: {await self._server.why_not_started()}")
+                raise ResourceFailed(f"the standby has exited: {await self._server.why_not_started()}")
             position = self._sealed_at or await self._standby_position()
             if position is None:
                 return False
@@ -351,7 +351,7 @@ class Postgresql(ReplicatedType):
         if self._misses_data and not self._server.running:
             await self.seal()
         if self._stands_by and not self._server.running:
-            self._start_problem = f"the standby has ended: {await self._server.why_not_started()}"
+            self._start_problem = f"the standby has exited: {await self._server.why_not_started()}"
         if self._stands_by and self._server.running and (reason := await self._reason_to_stop()):
             self.context.log(f"stopping the standby, because {reason}")
             self._sealed_at = None
@@ -385,9 +385,9 @@ class Postgresql(ReplicatedType):
             and not self._changes.problem
             and (self._changes.pending or wanted != self._server.settings)
         ):
-            return "it does not answer, and its properties have changed"
+            return "it does not respond, and its properties have changed"
         if self._sealed_at is None and await self._server.needs_higher_limits():
-            return "its log needs higher limits, such as max_connections"
+            return "its WAL needs higher limits, such as max_connections"
         with contextlib.suppress(QueryFailed):
             await self._setting.check()
             await self._setting.load_credentials()
@@ -437,7 +437,7 @@ class Postgresql(ReplicatedType):
         await self.seal()
         position = await self.position()
         if position is None:
-            raise ResourceFailed("the replica still reads its log, so it cannot become primary yet")
+            raise ResourceFailed("the replica still replays its WAL, so it cannot become primary yet")
         return position.order[0]
 
     async def _start_as(self, promotion: Promotion) -> int:
@@ -453,10 +453,10 @@ class Postgresql(ReplicatedType):
         await self._setting.write()
         was_primary = control.generation == promotion.generation and not control.was_standby
         await self._server.start(standby=not was_primary)
-        await wait_with_progress(self.context, "reading the log", self._server.wait_until_ready())
+        await wait_with_progress(self.context, "replaying the WAL", self._server.wait_until_ready())
         if control.position is None:
             check = check_recovered(self._server, self._log, promotion.reached, standby=not was_primary)
-            await wait_with_progress(self.context, "reading the log", check)
+            await wait_with_progress(self.context, "replaying the WAL", check)
         return control.generation
 
     async def _promote(self, generation: int, former: int) -> int:
@@ -487,7 +487,7 @@ class Postgresql(ReplicatedType):
             raise ResourceFailed(f"the replication setting was not changed: {problem}") from problem
         state = await self._log.state()
         if state is None or state.on_disk is None:
-            raise ResourceFailed("PostgreSQL does not answer any more")
+            raise ResourceFailed("PostgreSQL does not respond any more")
         return ReplicaPosition(state.data, (state.generation, state.on_disk))
 
     @override
@@ -498,7 +498,7 @@ class Postgresql(ReplicatedType):
             followers = await self._members.followers()
             weak = ", ".join(words for (words,) in await self._server.query(statements.WEAK_COMMITS))
         except QueryFailed as problem:
-            raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
+            raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         self._disk_check.step()
         await self._backups.step()
         problems = [weak and f"a failover can lose acknowledged commits, because {weak}"]
@@ -604,7 +604,7 @@ class Postgresql(ReplicatedType):
         try:
             counted = await self._server.query(statements.COUNTED_REPLICAS)
         except QueryFailed as problem:
-            raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
+            raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         self._disk_check.react(has_successor=bool(counted))
         if await self._disk.check():
             self._disk.react(has_successor=bool(counted))
@@ -612,13 +612,13 @@ class Postgresql(ReplicatedType):
     async def _report_end(self) -> None:
         kind, why = await find_crash(self._folders.run, Path(self._server.settings.data_folder)) or ("general", "")
         if self._is_primary:
-            self.context.report_failure(kind, why or "PostgreSQL has ended; its messages are in the cluster log")
+            self.context.report_failure(kind, why or "PostgreSQL has exited; its messages are in the cluster log")
 
     def _on_end(self) -> None:
         if self._is_primary:
-            self._end_report = start_task(self._report_end(), "why PostgreSQL has ended")
+            self._end_report = start_task(self._report_end(), "why PostgreSQL has exited")
         else:
-            self.context.log("the standby has ended, and will be started again", level="warning")
+            self.context.log("the standby has exited, and will be started again", level="warning")
 
     async def _renew_settings(self) -> Settings:
         """Re-read the properties. The server must be stopped."""

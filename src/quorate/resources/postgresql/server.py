@@ -238,7 +238,7 @@ class Server:
             except QueryFailed as problem:
                 if not self._runs:
                     reason = await self.why_not_started()
-                    raise ResourceFailed(f"PostgreSQL ended during its start: {reason}") from problem
+                    raise ResourceFailed(f"PostgreSQL exited during its start: {reason}") from problem
                 await asyncio.sleep(interval_s)
                 interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
             else:
@@ -267,7 +267,7 @@ class Server:
                 for statement in statements:
                     rows += await session.ask(statement)
         except TimeoutError:
-            raise QueryFailed(f"no answer within {limit_s:g} s") from None
+            raise QueryFailed(f"no response within {limit_s:g} s") from None
         return rows
 
     async def accepts_clients(self, limit_s: float) -> bool:
@@ -392,7 +392,7 @@ class Server:
 
     async def _require_killed(self) -> None:
         if not await self._wait_for_killed():
-            raise CannotComeOnlineHere("processes of PostgreSQL cannot end, because they wait for a disk that hangs")
+            raise CannotComeOnlineHere("processes of PostgreSQL cannot exit, because they wait for a disk that hangs")
 
     async def _call(self, program: Program, limit_ms: int) -> CallEnd:
         await self._require_killed()

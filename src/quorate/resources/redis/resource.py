@@ -120,7 +120,7 @@ class Redis(ReplicatedType):
     async def _wait_for_copy(self) -> None:
         while (state := await self._server.state()) is None or not state.is_synchronized:
             if not self._server.running:
-                raise ResourceFailed("Redis has ended; its messages are in the cluster log")
+                raise ResourceFailed("Redis has exited; its messages are in the cluster log")
             await self._check_access(state)
             await asyncio.sleep(INTERVAL_S)
 
@@ -133,7 +133,7 @@ class Redis(ReplicatedType):
             await self.offline()
             if not await self._server.has_data():
                 folder = self._server.settings.data_folder
-                raise CannotComeOnlineHere(f"there is no copy of the database in {folder}")
+                raise CannotComeOnlineHere(f"there is no replica of the database in {folder}")
             await self._start()
         await self._follow(primary)
 
@@ -304,7 +304,7 @@ class Redis(ReplicatedType):
         """Return the state after a mark was written. A client may already have overwritten the mark."""
         state = await self._server.state()
         if state is None:
-            raise ResourceFailed("Redis does not answer any more")
+            raise ResourceFailed("Redis does not respond any more")
         self._marked = replace(state, data=written.data, generation=written.generation, mark=written.mark)
         return self._marked
 
@@ -321,7 +321,7 @@ class Redis(ReplicatedType):
         await self.seal()
         state = await self._server.state() if self._server.running else None
         if state is None:
-            raise CannotComeOnlineHere(f"there is no copy of the database in {self._server.settings.data_folder}")
+            raise CannotComeOnlineHere(f"there is no replica of the database in {self._server.settings.data_folder}")
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._stands_by = True, False
         self._changeover.begin_as_primary()
@@ -336,7 +336,7 @@ class Redis(ReplicatedType):
         """Return the current position. Redis always replicates asynchronously, so the arguments have no effect."""
         position = await self.position()
         if position is None:
-            raise ResourceFailed("Redis does not answer")
+            raise ResourceFailed("Redis does not respond")
         return position
 
     @override
@@ -344,7 +344,7 @@ class Redis(ReplicatedType):
         """Return the replicas that follow this primary."""
         state, marked = await self._server.state(), self._marked
         if state is None:
-            raise ResourceFailed("Redis does not answer")
+            raise ResourceFailed("Redis does not respond")
         # A replica lacks the newest mark if its acknowledged offset is below the primary's offset at that mark.
         return {
             node: (marked.generation, marked.mark - (offset < marked.offset), offset)
@@ -398,9 +398,9 @@ class Redis(ReplicatedType):
     def _on_end(self) -> None:
         self._stopped_at = None
         if self._is_primary:
-            self.context.report_failure("general", "Redis has ended; its messages are in the cluster log")
+            self.context.report_failure("general", "Redis has exited; its messages are in the cluster log")
         else:
-            self.context.log("the replica has ended, and will be started again", level="warning")
+            self.context.log("the replica has exited, and will be started again", level="warning")
 
 
 @contextlib.contextmanager
@@ -409,4 +409,4 @@ def _as_failure() -> Iterator[None]:
     try:
         yield
     except NoAnswer as problem:
-        raise ResourceFailed(f"Redis does not answer as expected: {problem}") from problem
+        raise ResourceFailed(f"Redis does not respond as expected: {problem}") from problem

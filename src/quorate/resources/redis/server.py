@@ -158,8 +158,8 @@ class Server:
         if end.exit_code == FOREIGN_FILES:
             folder = self.settings.data_folder
             raise CannotComeOnlineHere(
-                f"{folder} has files, but no append-only file of Redis; to use a dump.rdb, start its former server, "
-                "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty folder"
+                f"{folder} has files, but no append-only file of Redis; to use a dump.rdb, start its previous server, "
+                "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty directory"
             )
         if end.exit_code not in {0, NOT_SECURED}:
             raise ResourceFailed(f"Redis was not started: {end.text}")
@@ -172,7 +172,7 @@ class Server:
                 if "loading:0" in (await self.send("INFO", "persistence")).split():
                     return
             if not self._runs:
-                raise ResourceFailed("Redis ended during its start; its messages are in the cluster log")
+                raise ResourceFailed("Redis exited during its start; its messages are in the cluster log")
             await asyncio.sleep(interval_s)
             interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
 

@@ -59,7 +59,7 @@ FOLDER: Final = PropertyDefinition(
     required=True,
     same_on_all_nodes=True,
     example="folder=/srv/data/files",
-    words="folder that clients can use; it must be below the mount point of its disk",
+    words="directory that clients can use; it must be below the mount point of its disk",
 )
 READ_ONLY: Final = PropertyDefinition(
     name="read_only", kind=PropertyKind.BOOLEAN, default=False, words="true if clients can only read"
@@ -153,12 +153,12 @@ class SharedFolder(SandboxedService):
         if self._sandbox is None:
             return False
         if not self._sandbox.running:
-            raise ResourceFailed("the server has ended; its messages are in the cluster log")
+            raise ResourceFailed("the server has exited; its messages are in the cluster log")
         if fault := await self._ports.fault(self._sandbox):
             raise ResourceFailed(f"the server {fault}")
         problem = await self._ask()
         if problem and self._can_be_reached():  # the address can be removed at any time
-            raise ResourceFailed(f"the server does not answer: {problem}")
+            raise ResourceFailed(f"the server does not respond: {problem}")
         return True
 
     # ---------------------------------------------------------------- address and port
@@ -212,7 +212,7 @@ class SharedFolder(SandboxedService):
                 finally:
                     writer.close()
         except TimeoutError:
-            return f"no answer within {ANSWER_LIMIT_S:.0f} s"
+            return f"no response within {ANSWER_LIMIT_S:.0f} s"
         except OSError as problem:
             return str(problem)
 
@@ -236,19 +236,20 @@ class SharedFolder(SandboxedService):
             folder.mkdir(exist_ok=True)
         if not folder.is_dir():
             raise CannotComeOnlineHere(
-                f"there is no folder {folder}; create it on a File System that this resource depends on"
+                f"there is no directory {folder}; create it on a File System that this resource depends on"
             )
         if folder.resolve() != folder:
             raise CannotComeOnlineHere(f"{folder} is a link; set folder={folder.resolve()}")
         top = mount_of(folder).point
         if top == Path("/"):
             raise CannotComeOnlineHere(
-                f"{folder} is on the machine's own disk, which other nodes do not have; share a folder of a File "
+                f"{folder} is on the machine's own disk, which other nodes do not have; share a directory of a File "
                 "System in this group, and let this resource depend on it"
             )
         if top == folder:
             raise CannotComeOnlineHere(
-                f"{folder} is the mount point of the disk, where the server keeps its own data; share a folder below it"
+                f"{folder} is the mount point of the disk, where the server keeps its own data; share a directory "
+                "below it"
             )
         state = top / STATE_FOLDER / self.context.resource_id
         with locate_file(str(state / CONFIGURATION), follow=False, make_folders=True) as location:

@@ -23,7 +23,7 @@ _ROLES: Final = (
     ("administrator", "administrator: may do everything"),
 )
 _AGENTS: Final = ("fence_ipmilan", "fence_redfish", "fence_idrac", "fence_ilo5", "fence_pve", "fence_virsh")
-_ACTIONS: Final = (("off", "switch it off"), ("reboot", "restart it"))
+_ACTIONS: Final = (("off", "power it off"), ("reboot", "restart it"))
 PLUG: Final = "plug:"
 """Name prefix of the form fields that hold a node's plug on a fence device."""
 
@@ -44,7 +44,7 @@ class _Number(LocalValue):
 
 _NUMBERS: Final = (
     _Number("level", "--level", "", "Level", "1 to 9; a higher level is used only if the level before it fails"),
-    _Number("delay_ms", "--delay", "ms", "Delay", "a node that returns in this time is not switched off"),
+    _Number("delay_ms", "--delay", "ms", "Delay", "a node that returns in this time is not powered off"),
     _Number("retries", "--retries", "", "Retries", "how often a failed call of the agent is repeated"),
     _Number("timeout_s", "--call-timeout", "s", "Call timeout", "after this time, a call of the agent has failed"),
 )
@@ -115,7 +115,7 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
             Field("agent", "Fence agent", agent, hint="must be installed on every node", suggestions=_AGENTS),
             Field("parameters", "Parameters", text, hint="such as ip=10.0.0.12 username=admin", is_long=True),
             Field("password", "Password", secrets.get("password", ""), hint=stored, is_secret=True),
-            Field("action", "If a node is silent", action, _ACTIONS),
+            Field("action", "If a node is unreachable", action, _ACTIONS),
             *(
                 Field(PLUG + node, f"Plug of {node}", plug, hint="empty: not connected", section="Nodes")
                 for node, plug in typed.items()

@@ -165,7 +165,7 @@ class Backups:
         wrong = check_schedules(self._settings())
         if not self._is_idle:
             if running_time_s() > self._due_s + OVERDUE_S:
-                return "the backup is overdue: it has not ended within a day"
+                return "the backup is overdue: it has not finished within a day"
         elif running_time_s() >= self._due_s and keeper.has_work():
             self._due_s, self._work = running_time_s(), start_task(self._keep(keeper), "backup")
         elif (
@@ -177,7 +177,7 @@ class Backups:
             await self._start(DatabaseJobRequest(group="", id=secrets.token_hex(4), action="verify"))
         if keeper.writes and waiting != "0" and "t" in {has_failed, is_late}:
             return (
-                f"the archive does not take the log, so the disk fills (files that wait: {waiting}); see `quorate logs`"
+                f"the archive does not take the WAL, so the disk fills (files that wait: {waiting}); see `quorate logs`"
             )
         return wrong[0].reason if wrong else ""
 
@@ -186,7 +186,7 @@ class Backups:
         try:
             return (await self._server.query(statement, kind=OWN_SESSION))[0]
         except QueryFailed as problem:
-            raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
+            raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         finally:
             self._server.disconnect(OWN_SESSION)
 
@@ -242,7 +242,7 @@ class Backups:
         except ResourceProblem as problem:
             self._context.log(f"copying from the primary, and not from a backup: {problem}", level="warning")
             return False
-        self._context.log("this copy was restored from a backup")
+        self._context.log("this instance was restored from a backup")
         return True
 
     async def job(self, body: Json) -> Json:
@@ -296,7 +296,7 @@ class Backups:
 
     async def _take(self, request: DatabaseJobRequest) -> DatabaseJob:
         await self._primary().look(takes=True)
-        self._jobs.note(request.id, "making a backup")
+        self._jobs.note(request.id, "creating a backup")
         catalog, self._failure = await self._primary().work(), ""
         return DatabaseJob(backups=tuple(one.shown for one in catalog.backups))
 

@@ -53,7 +53,7 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
             warnings, is_copy = [*_warnings(record, writer, ignored)], is_reader(record, writer)
             if is_copy and repository.settings.given.get(NO_SUBSCRIPTIONS) != "0":
                 warnings.append(
-                    "if the original has subscriptions, this copy can take their rows; for a rehearsal, first add "
+                    "if the original has subscriptions, this instance can take their rows; for a rehearsal, first add "
                     f"{NO_SUBSCRIPTIONS}=0 to its settings"
                 )
             dropped = writer.origin.used_timeline if writer is not None and not target.timeline else 0
@@ -84,7 +84,7 @@ def _candidates(catalog: Catalog, writer: Writer | None, target: RestoreTarget) 
         raise ResourceFailed(f"the repository has no backup {target.backup}".rstrip())
     if target.time_s:
         if target.time_s < (first_s := min(one.shown.ended_s for one in backups)):
-            raise ResourceFailed(f"no backup has ended before this time; the earliest is {time_text(first_s)}")
+            raise ResourceFailed(f"no backup has finished before this time; the earliest is {time_text(first_s)}")
         return [one for one in backups if one.shown.ended_s <= target.time_s]
     return [one for one in backups if target.backup or one.database == catalog.databases[-1]]
 
@@ -93,8 +93,10 @@ def _warnings(record: BackupRecord, writer: Writer | None, ignored: int) -> Iter
     if is_reader(record, writer):
         yield f"{name_of(writer)} writes to this repository; if this database replaces it, run {TAKE}"
     if ignored:
-        yield f"the restore does not follow timeline {ignored}, because another copy of the database has archived it"
+        yield (
+            f"the restore does not follow timeline {ignored}, because another instance of the database has archived it"
+        )
     elif writer is not None and writer.foreign_timeline:
-        yield "another copy of the database has archived timelines with the same numbers"
+        yield "another instance of the database has archived timelines with the same numbers"
     elif writer is None:
-        yield "the repository records no writer, so a restored copy may have written to it"
+        yield "the repository records no writer, so a restored instance may have written to it"

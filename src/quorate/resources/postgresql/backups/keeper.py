@@ -268,8 +268,8 @@ class Keeper:
         self.writes, self.problem = True, ""
         if writer.foreign_timeline:
             self.problem = (
-                f"another copy of the database has archived timeline {writer.foreign_timeline}, so a restore can mix "
-                "up their data; set a new stanza in backup_options"
+                f"another instance of the database has archived timeline {writer.foreign_timeline}, so a restore can "
+                "mix up their data; set a new stanza in backup_options"
             )
         return catalog, writer
 
@@ -281,7 +281,7 @@ class Keeper:
         if self.backups and self.backups[-1].has_damaged_pages and not self.problem:
             self.problem = (
                 f"backup {self.backups[-1].shown.name} has damaged pages, so no backup expires; move the group, "
-                "rebuild this replica, and make a full backup"
+                "rebuild this replica, and create a full backup"
             )
         if lacks_backup(record, catalog):
             await self._note_loss(f"backup {record.backup} has disappeared from the repository")

@@ -74,14 +74,16 @@ class OtherData:
 
         def work() -> FoundData:
             if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
-                raise ResourceFailed(f"{named} is not beside the data folder; give it a name such as {data}.new")
+                raise ResourceFailed(f"{named} is not beside the data directory; give it a name such as {data}.new")
             there = replace(settings, data_folder=str(named))
             if not (version := data_version(there)) or not (named / "global/pg_control").exists():
                 raise ResourceFailed(f"{named} has no database")
             if Path(f"{named}{INCOMPLETE}").exists():
                 raise ResourceFailed(f"the copy in {named} is not complete")
             if (named / "recovery.signal").exists() or (named / "backup_label").exists():
-                raise ResourceFailed(f"the backup in {named} has not read its log; start it once, and stop it again")
+                raise ResourceFailed(
+                    f"the backup in {named} has not replayed its WAL; start it once, and stop it again"
+                )
             is_own = named == data and self._server.running
             if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
                 raise ResourceFailed(f"{found.what} still runs in {named}; stop it with pg_ctl")
@@ -138,7 +140,7 @@ def require_renamable(*folders: Path) -> None:
         if not folder.is_symlink() and mount_of(folder).point == folder.resolve():
             raise ResourceFailed(
                 f"{folder} is a mount point, which cannot be renamed; restore with --folder-only, stop the group, put "
-                "the files into the data folder yourself, and run `quorate replica adopt`"
+                "the files into the data directory yourself, and run `quorate replica adopt`"
             )
 
 

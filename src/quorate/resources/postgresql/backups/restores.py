@@ -60,7 +60,10 @@ class Restores:
         choice = await choose(self._repository, record, request)
         backup = choice.backup
         await self._recovery(settings, backup)
-        own, other = "stop the group and rename this folder", "a node without the original, which uses this folder"
+        own, other = (
+            "stop the group and rename this directory",
+            "a node without the original, which uses this directory",
+        )
         await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup, own))
         for folder in request.other_folders if choice.is_copy else ():  # the original may have a replica on this node
             if await self._other.on_disk(partial(identity_in, folder)) == backup.database.data:
@@ -151,7 +154,7 @@ class Restores:
         catalog = await self._repository.catalog()
         writer = await self._repository.writer(catalog)
         if writer is None or writer.id != record.writer or writer.foreign_timeline:
-            raise ResourceFailed("the repository may have the WAL of another copy of the database")
+            raise ResourceFailed("the repository may have the WAL of another instance of the database")
         history = History(primary.generation, {} if only_present_timeline else primary.earlier)
         fitting = [one for one in catalog.backups if one.database.data == primary.data and history.contains(one)]
         if not fitting:
