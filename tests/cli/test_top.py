@@ -252,7 +252,7 @@ def test_no_other_command_loads_textual() -> None:
         "[main.get_command(None, noun) for noun in NOUNS]; print(*sys.modules)"
     )
     loaded = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()
-    assert "quorate.cli.commands.top" in loaded
+    assert "quorate.cli.commands.monitoring.top" in loaded
     assert "textual" not in loaded
 
 

@@ -6,7 +6,7 @@ import functools
 from typing import NamedTuple
 
 from quorate.api.handlers.configuration_input import read_configuration
-from quorate.cli.commands.importing import manifest_or_reason
+from quorate.cli.commands.config.importing import manifest_or_reason
 from quorate.importers.pacemaker import import_pacemaker
 from quorate.importers.report import Imported
 from quorate.schema.configuration import Configuration, ResourceEntry

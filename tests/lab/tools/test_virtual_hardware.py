@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from real_nodes.beacons import Report, late_reports
 from real_nodes.made_labs import lab_folder, on_loopback
 
-from quorate.cli.commands.lab import lab
+from quorate.cli.commands.failover_tests.lab import lab
 from quorate.lab import qemu
 from quorate.lab.plan import CONTROL_NETWORK, Hardware, LabError, Plan, parse_networks
 

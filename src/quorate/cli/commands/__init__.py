@@ -1,1 +1,1 @@
-"""The commands: one module for each noun of the command line."""
+"""The commands, grouped by subject."""

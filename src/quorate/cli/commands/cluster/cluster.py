@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, NoReturn
 import click
 
 from quorate.cli.amounts import Amount
-from quorate.cli.commands.backup import backup, show_copy
-from quorate.cli.commands.create_cluster import create
-from quorate.cli.commands.force_quorum import start
+from quorate.cli.commands.cluster.backup import backup, show_copy
+from quorate.cli.commands.cluster.create_cluster import create
+from quorate.cli.commands.cluster.force_quorum import start
 from quorate.cli.commands.maintenance import of_cluster
-from quorate.cli.commands.restore import restore
+from quorate.cli.commands.cluster.restore import restore
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties
 from quorate.cli.session import (

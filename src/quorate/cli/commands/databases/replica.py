@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.commands.adopt import adopt
+from quorate.cli.commands.databases.adopt import adopt
 from quorate.cli.session import Session, changes, not_empty, reads
 
 

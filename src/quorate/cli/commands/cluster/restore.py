@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.commands.backup import read_valid_backup
+from quorate.cli.commands.cluster.backup import read_valid_backup
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.secret_files import key_of_backup, pass_phrase_options
 from quorate.cli.session import Session, parse_pairs, print_problem, reads

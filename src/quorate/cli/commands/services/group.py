@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.commands.dependency import group_report
+from quorate.cli.commands.services.dependency import group_report
 from quorate.cli.commands.maintenance import of_group
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties, given_properties

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.commands.maintenance import of_node
-from quorate.cli.commands.this_machine import cleanup, join, renew_certificate, run, state
+from quorate.cli.commands.nodes.this_machine import cleanup, join, renew_certificate, run, state
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties
 from quorate.cli.questions import ask
@@ -300,7 +300,7 @@ def fence(session: Session, name: str, yes: bool) -> None:
     Example:
       quorate node fence node2
     """
-    from quorate.cli.commands.forecast import show_loss
+    from quorate.cli.commands.failover_tests.what_if import show_loss
     from quorate.model.problems import Refused, error, quoted
 
     found = session.change("POST", "nodes", name, "fence", preview=True)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.commands.create_cluster import node_name_option, numbers, port_option, short_host_name
+from quorate.cli.commands.cluster.create_cluster import node_name_option, numbers, port_option, short_host_name
 from quorate.cli.secret_files import join_token, token_options
 from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem
 from quorate.cli.terminal import say

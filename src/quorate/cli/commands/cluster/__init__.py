@@ -1,0 +1,1 @@
+"""Commands for the whole cluster: its life cycle, backups, quorum and topology."""

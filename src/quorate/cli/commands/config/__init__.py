@@ -1,0 +1,1 @@
+"""Commands for properties, configuration files and the history of changes."""

@@ -1,0 +1,1 @@
+"""Commands for replicas, and for PostgreSQL backups."""

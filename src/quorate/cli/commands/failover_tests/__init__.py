@@ -1,0 +1,1 @@
+"""Commands that predict or test failovers."""

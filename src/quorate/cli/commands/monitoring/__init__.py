@@ -1,0 +1,1 @@
+"""Commands that show the cluster's state, logs, events, incidents and alerts."""

@@ -1,0 +1,1 @@
+"""Commands for nodes, their checks, fence devices and networks."""

@@ -1,0 +1,1 @@
+"""Commands for services, and for the groups and resources that they consist of."""
