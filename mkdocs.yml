@@ -79,6 +79,7 @@ nav:
       - howto/simulate.md
   - Reference:
       - reference/glossary.md
+      - reference/commands.md
       - reference/properties.md
       - reference/resources.md
       - reference/messages.md

@@ -79,7 +79,10 @@ def test_command_line_accepts_every_command(
 ) -> None:
     named = [(path.relative_to(ROOT), *one) for path in ROOT.glob(files) for one in commands_in(path.read_text())]
     assert len(named) >= least, "the search misses commands"
-    faults = [(path, words, fault_of(words, is_whole=is_whole)) for path, words, is_whole in named]
+    faults = [
+        (path, words, fault_of(words, is_whole=is_whole, allows_old_names=path.name == "CHANGELOG.md"))
+        for path, words, is_whole in named
+    ]
     assert [f"{path}: quorate {words}: {fault}" for path, words, fault in faults if fault] == []
 
 
@@ -90,6 +93,10 @@ def test_command_line_accepts_every_command(
         "Run `quorate group move --too NODE`.",
         "    sudo quorate group move",
         "    lab power-of 2",
+        "    lab power-off 2",
+        "Run `quorate group destroy`.",
+        "    quorate group move web --preview",
+        "    quorate what-if node-loss node1",
         "    quorate group move web node2 node3",
         "    quorate group move web \\\n      --timeout soon",
         "```\n$ quorate status | quorate network set a --role all\n```",

@@ -26,9 +26,9 @@ LISTS: Final = {
 
 
 class ObjectName(click.types.StringParamType):
-    """The name of an existing object."""
+    """The name of an existing object. Without `path`, the command's argument `kind` selects the list."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str = "") -> None:
         self._path = path
 
     @override
@@ -42,9 +42,12 @@ class ObjectName(click.types.StringParamType):
         from quorate.schema.names import Names
 
         del param
+        path = self._path or LISTS.get(str(ctx.params.get("kind")).upper())
+        if not path:
+            return []
         session = Session(as_json=False, endpoint=ctx.params.get("endpoint") or "")
         try:
-            names = session.fetch(Names, self._path).all()
+            names = session.fetch(Names, path).all()
         except (CallFailed, Refused):
             return []
         finally:

@@ -68,17 +68,17 @@ def require_adoptable(session: Session, group: str, node: str) -> None:
 
 
 def adoption_commands(group: str, node: str, folder: str, done: int = 0) -> str:
-    """Return the commands that start a group with the data in a folder, without the first `done` ones."""
+    """Return the commands that start a group with the data in a directory, without the first `done` ones."""
     steps = (
         ("group", "stop", group, "--wait"),
-        ("replica", "adopt", group, "--node", node, "--folder", folder),
+        ("replica", "adopt", group, "--node", node, "--directory", folder),
         ("group", "start", group),
     )
     return ", then ".join(shlex.join(("quorate", *words)) for words in steps[done:])
 
 
 def use_restored(session: Session, group: str, node: str, folder: str) -> NoReturn:
-    """Stop the group, and start it with the data in the folder. If that is cut short, name the remaining commands."""
+    """Restart the group with the data in the directory. After an interruption, name the remaining commands."""
     require_adoptable(session, group, node)  # the restore can have taken hours
     job = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=folder, will_adopt=True)
     run_job(session, node, job)

@@ -17,7 +17,7 @@ class Exit(IntEnum):
     REFUSED = 2
     """The usage was wrong, or the cluster refused the command. Nothing was changed."""
     PENDING = 3
-    """The operation did not end within the time limit, and continues."""
+    """The operation did not end within the timeout, and continues."""
     NO_CLUSTER = 4
     """No cluster could be reached, or this machine belongs to none. The command was not sent."""
     UNKNOWN = 5

@@ -1,11 +1,10 @@
 """The program that runs `quorate` commands on the machines of a lab, for `lab.commands`.
 
-To start Python and load `quorate` takes several times as much processor time as most commands, and tests run many
-commands. Therefore one process loads `quorate` once, and makes a copy of itself (a fork) for each command. The fork
-joins the control group and the namespaces of the machine. Then this fork forks again, because a process cannot change
-its own process namespace. The second fork runs the command. The first fork reports the exit status of the command, and
-ends the command if its caller stops waiting. The process that has loaded `quorate` ends together with the process that
-started it.
+To start Python and load `quorate` takes several times as much CPU time as most commands, and tests run many commands.
+Therefore one process loads `quorate` once, and makes a copy of itself (a fork) for each command. The fork joins the
+cgroup and the namespaces of the machine. Then this fork forks again, because a process cannot change its own process
+namespace. The second fork runs the command. The first fork reports the exit status of the command, and ends the command
+if its caller stops waiting. The process that has loaded `quorate` ends together with the process that started it.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def with_chosen_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
-    """Let a person at a terminal choose. Return the response, with its warning about the lease if nobody has chosen."""
+    """Let a user at a terminal choose. Return the response, with its warning about the lease if nobody has chosen."""
     from quorate.model.base import replace
     from quorate.model.problems import Refused
     from quorate.schema.changes import PropertyChange

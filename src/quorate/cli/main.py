@@ -14,7 +14,8 @@ import click
 
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.loading import load_command, prepare
-from quorate.cli.session import Session
+from quorate.cli.old_names import translate
+from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import replace_unprintable_characters, say
 from quorate.runtime.overriding import override
 
@@ -22,40 +23,46 @@ SECTIONS = {
     "Every day": {
         "status": "Show the problems, nodes and groups of the cluster.",
         "add": "Make a service highly available.",
-        "logs": "Show the log of a resource, from all nodes.",
+        "remove": "Remove a service, and show which data stay.",
+        "logs": "Show the logs of a service or resource, from all nodes.",
         "explain": "Explain the state of a group, node or resource.",
-        "top": "Show the cluster live in this terminal, and change it.",
+        "top": "Monitor and manage the cluster in this terminal.",
         "console": "Show a link that signs you in to the web console.",
-        "drill": "Cause a failure on purpose, to test the failover.",
+        "drill": "Inject a failure to test failover.",
     },
     "Objects": {
         "cluster": "Create, change, back up, upgrade and stop the cluster.",
         "node": "Add, drain, restart, fence and evict nodes.",
         "group": "Start, stop and move groups of resources.",
-        "resource": "Create and change resources, such as addresses.",
+        "resource": "Create and change resources, such as virtual IPs.",
     },
 }
 """The commands that the help describes, under their headings."""
 MORE = {
-    "Set-up": ("validate", "token", "quorum", "witness", "fence", "check", "alert", "user", "network", "interface"),
-    "Configuration": ("properties", "set", "export", "diff", "apply", "import", "type", "group-set", "fault-domain"),
+    "Setup": ("validate", "token", "quorum", "witness", "fence", "alert", "user", "network"),
+    "Configuration": ("config", "diff", "apply"),
     "Databases": ("replica", "postgresql"),
-    "What happened": ("incident", "history", "events", "availability", "operation", "support-bundle"),
-    "What would happen": ("what-if", "forecast", "lab"),
+    "What happened": ("incident", "history", "events"),
+    "What would happen": ("what-if", "lab"),
 }
 """The commands that the help only names."""
 NOUNS = tuple(noun for section in (*SECTIONS.values(), *MORE.values()) for noun in section)
-PLACES = {
-    "interface": "network:interface",
-    "set": "properties:set_several",
-    "import": "importing:import_",
-    "type": "resource_type:resource_type",
-    "what-if": "forecast:what_if",
-    "support-bundle": "support:support_bundle",
-    **{noun: f"configuration:{noun}" for noun in ("export", "apply", "diff")},
-    **{noun: f"access:{noun}" for noun in ("user", "console", "token")},
+_PACKAGES = {
+    "cluster": ("cluster", "quorum", "witness"),
+    "databases": ("replica", "postgresql"),
+    "failover_tests": ("drill", "what_if", "lab"),
+    "monitoring": ("status", "top", "logs", "explain", "events", "alert", "incident"),
+    "nodes": ("node", "fence", "network", "validate"),
+    "services": ("group", "resource"),
 }
-"""The module and the name of each command for which they differ from its noun."""
+MODULES = {
+    **{name: f"{package}.{name}" for package, names in _PACKAGES.items() for name in names},
+    **dict.fromkeys(("add", "remove"), "services.service"),
+    **dict.fromkeys(("config", "diff", "apply"), "config.configuration"),
+    **dict.fromkeys(("user", "console", "token"), "access"),
+    "history": "config.history",
+}
+"""The module of each top-level command, by the name of its function."""
 
 
 class LazyNouns(click.Group):
@@ -73,6 +80,9 @@ class LazyNouns(click.Group):
         replace_unprintable_characters()
         try:
             _check_encoding(own)
+            words, replaced = translate(self, words)
+            if replaced:
+                _warn_of_old_names(replaced)
             status = super().main(words, *more, **{**extra, "standalone_mode": False})
         except click.exceptions.NoArgsIsHelpError as help_text:
             for line in help_text.format_message().splitlines():
@@ -102,7 +112,7 @@ class LazyNouns(click.Group):
         if cmd_name not in NOUNS:
             return None
         own = cmd_name.replace("-", "_")
-        return load_command(PLACES.get(cmd_name, f"{own}:{own}"))
+        return load_command(f"{MODULES[own]}:{own}")
 
     @override
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -113,6 +123,12 @@ class LazyNouns(click.Group):
                 formatter.write_dl([(noun.ljust(8), words) for noun, words in nouns.items()])
         with formatter.section("More (see quorate COMMAND --help)"):
             formatter.write_dl([(f"{heading}:", ", ".join(nouns)) for heading, nouns in MORE.items()])
+
+
+def _warn_of_old_names(replaced: dict[str, str]) -> None:
+    from quorate.model.problems import warning
+
+    print_problem(warning("name_deprecated", old=" ".join(replaced), new=" ".join(replaced.values())))
 
 
 def _check_encoding(words: Sequence[str]) -> None:
@@ -135,8 +151,8 @@ def main() -> None:
       quorate status
       quorate drill kill n1
 
-    Exit status: 0 success, 1 failed, 2 wrong or refused (nothing was changed), 3 not complete in time, 4 no node
-    answers, 5 outcome unknown.
+    Exit status: 0 success, 1 failed, 2 invalid or refused (nothing was changed), 3 timeout, 4 no node
+    responds, 5 outcome unknown.
     """
 
 

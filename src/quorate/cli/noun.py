@@ -1,6 +1,6 @@
 """The class of nouns whose commands take properties, such as `group` and `resource`.
 
-Some of these commands have an option for properties, and others take them as arguments. People need not remember that:
+Some of these commands have an option for properties, and others take them as arguments. Users need not remember that:
 every command accepts `NAME=VALUE` with and without the option.
 """
 
@@ -12,6 +12,7 @@ from typing import Any
 import click
 
 from quorate.cli.loading import load_command
+from quorate.model.old_names import OPTIONS
 from quorate.runtime.overriding import override
 
 
@@ -46,6 +47,7 @@ def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
     if separator and "--set" in options:
         return "--set", word
     own = f"--{name.replace('_', '-')}"
+    own = OPTIONS.get(own, own)
     return (own, value) if separator and own in options else ()
 
 

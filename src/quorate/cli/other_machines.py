@@ -64,7 +64,7 @@ def say_step(text: str) -> None:
 
 
 def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the options of `quorate validate` for these shared folders and disks."""
+    """Return the options of `quorate validate` for these shared directories and disks."""
     return tuple(word for path in storage for word in ("--storage", path))
 
 

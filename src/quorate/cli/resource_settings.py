@@ -16,14 +16,14 @@ if TYPE_CHECKING:
     from quorate.model.resources.properties import PropertyValue
 
 HEALTH_CHECK_HELP: Final = (
-    "Check regularly that the service works: http://ADDRESS:PORT/PATH, tcp://ADDRESS:PORT or command:/PATH ARGUMENTS."
+    "Health check of the service: http://ADDRESS:PORT/PATH, tcp://ADDRESS:PORT or command:/PATH ARGUMENTS."
 )
 
 
 def common_options(function: Callable[..., None]) -> Callable[..., None]:
     """Add one option for each common property: `--restart-delay-ms`, also known as `--RestartDelay`.
 
-    The help shows only `--health-check`. `quorate properties resource` describes all of them.
+    The help shows only `--health-check`. `quorate config show resource` describes all of them.
     """
     for definition in reversed(RESOURCE_PROPERTIES):
         names = {f"--{definition.name.replace('_', '-')}", f"--{definition.reference_alias}"} - {"--"}

@@ -78,7 +78,7 @@ class RollingUpgrade(LocalValue):
         self.say(f"{node.name}: up again")
 
     def _continue(self, name: str) -> None:
-        """Let the node continue with the installed version. Raise Refused if it keeps its former version."""
+        """Let the node continue with the installed version. Raise Refused if it keeps its previous version."""
         self.say(f"{name}: continues with the installed version; its groups run on")
         self.session.wait_s, began_s = self.limit_s, time.monotonic()
         changed = self.session.change("POST", "nodes", name, "upgrade")

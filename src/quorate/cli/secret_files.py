@@ -76,29 +76,30 @@ def join_token(value: str | None, path: str | None) -> str:
 
 
 def pass_phrase_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the two options with which the pass phrase of a backup can be given."""
+    """Add the two options with which the passphrase of a backup can be given."""
     of_file = click.option(
-        "--pass-phrase-file",
+        "--passphrase-file",
+        "pass_phrase_file",
         metavar="FILE",
-        help="Read the pass phrase that encrypts the secrets in the backup from this file. `-`: standard input.",
+        help="Read the passphrase that encrypts the secrets in the backup from this file. `-`: standard input.",
     )
     asked = click.option(
-        "--pass-phrase", "ask", is_flag=True, help="Ask for the pass phrase that encrypts the secrets in the backup."
+        "--passphrase", "ask", is_flag=True, help="Ask for the passphrase that encrypts the secrets in the backup."
     )
     return of_file(asked(function))
 
 
 def key_of_backup(path: str | None, form: PassPhraseForm, *, ask: bool, new: bool = False) -> str:
-    """Return the key that is made from the pass phrase of a backup, or "" without a pass phrase. Raise Refused."""
+    """Return the key that is made from the passphrase of a backup, or "" without a passphrase. Raise Refused."""
     from quorate.adapters.sealing import pass_phrase_key
     from quorate.model.problems import Refused, error
     from quorate.ports.secret_keys import CannotOpen
 
     if path is not None:
-        refuse_options("with --pass-phrase-file", "ask")
-        value = read_secret("--pass-phrase-file", path)[0]
+        refuse_options("with --passphrase-file", "ask")
+        value = read_secret("--passphrase-file", path)[0]
     elif ask:
-        value = questions.ask("Pass phrase", "--pass-phrase-file", is_secret=True, twice=new)
+        value = questions.ask("Passphrase", "--passphrase-file", is_secret=True, twice=new)
     else:
         return ""
     try:

@@ -31,7 +31,7 @@ T = TypeVar("T")
 V = TypeVar("V", bound="Value")
 
 SERVICE_RESTART_S = 20.0
-"""Seconds in which the service of an upgraded node must answer again."""
+"""Seconds in which the daemon of an upgraded node must respond again."""
 
 
 @dataclass(kw_only=True)
@@ -49,7 +49,8 @@ class Session:
     patience_s: float = 0.0
     """For how many seconds a request is repeated if a node that has answered before does not answer any more."""
     warns_if_outdated: bool = False
-    """If true, print a warning if the database does not answer the node, because the node then shows old states."""
+    """If true, print a warning if the node cannot reach the cluster database, because the node then shows old
+    states."""
     _cluster: Cluster | None = field(default=None, init=False)
 
     @property
@@ -102,11 +103,10 @@ class Session:
             wait_s=self.wait_s,
         ).answer
 
-    def rename(self, new_name: str, *path: str) -> NoReturn:
-        """Ask the cluster to rename the object at this path, and print the result."""
-        from quorate.schema.changes import NewName
-
-        self.finish(self.change("POST", *path, "rename", body=NewName(name=new_name)), "renamed")
+    def only_reads(self, condition: str, *names: str) -> None:
+        """Mark this form of a changing command as a query. Refuse the options of changes, and those in `names`."""
+        refuse_options(condition, "preview", "reason", "wait", "timeout_s", *names)
+        self.warns_if_outdated = True
 
     def show(self, value: V, make_page: Callable[[V], Page] | None = None) -> None:
         """Print an answer of the cluster, as text or as JSON. Without `make_page`, `output.views` makes the page."""
@@ -206,7 +206,7 @@ _ENDPOINT = click.option(
     default="",
     callback=not_empty,
     metavar="URL",
-    help="Ask this node, such as https://ADDRESS:7400. Default: this machine, or the saved profile.",
+    help="Connect to this node, such as https://ADDRESS:7400. Default: this machine, or the saved context.",
 )
 _REASON = click.option(
     "--reason",
@@ -214,7 +214,7 @@ _REASON = click.option(
     metavar="TEXT",
     help="Record this reason in the history.",
 )
-_PREVIEW = click.option("--preview", is_flag=True, help="Only show what the command would do.")
+_PREVIEW = click.option("--dry-run", "preview", is_flag=True, help="Only show what the command would do.")
 _WAIT = click.option("--wait", is_flag=True, help="Wait until the change has taken effect.")
 _TIMEOUT = click.option(
     "--timeout",
@@ -222,7 +222,7 @@ _TIMEOUT = click.option(
     default="60s",
     show_default=True,
     type=Amount("s", 3600, is_whole=False),
-    help="With --wait: wait at most this long. Then the exit status is 3.",
+    help="Timeout for --wait. When it expires, the exit status is 3.",
 )
 
 
@@ -274,7 +274,7 @@ def shows_live(function: Callable[[Session], None]) -> Callable[..., None]:
 
 def ignore_agent(function: Callable[..., None]) -> Callable[..., None]:
     """Add the option that ignores what the type of a resource has against it."""
-    words = "Go on even if an agent or a node objects, or lacks the unit."
+    words = "Continue even if an agent or a node rejects the resource, or lacks the unit."
     return click.option("--ignore-agent", "ignore_agent", is_flag=True, help=words)(function)
 
 
@@ -285,10 +285,10 @@ def ignore_locked(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def refuse_options(condition: str, *names: str) -> None:
-    """Raise Refused if some of these options were given, because they have no effect on this condition."""
+    """Raise Refused if any of these options or arguments were given, because they have no effect in this case."""
     context = click.get_current_context()
     given = [
-        option.opts[0]
+        option.opts[0] if isinstance(option, click.Option) else option.human_readable_name.strip("[].")
         for option in context.command.params
         if option.name in names and context.get_parameter_source(option.name) is ParameterSource.COMMANDLINE
     ]
@@ -296,6 +296,24 @@ def refuse_options(condition: str, *names: str) -> None:
         from quorate.model.problems import Refused, error
 
         raise Refused([error("option_without_effect", option=option, condition=condition) for option in given])
+
+
+def chosen_flag(**flags: bool) -> str:
+    """Return the name of the flag that is set, or "". Raise Refused if several of these exclusive flags are set."""
+    first, *others = [name for name, is_set in flags.items() if is_set] or [""]
+    for option in click.get_current_context().command.params:
+        if option.name == first:
+            refuse_options(f"with {option.opts[0]}", *others)
+    return first
+
+
+def required(value: T | None, argument: str) -> T:
+    """Return an argument that only some forms of a command need. Raise Refused if it is missing."""
+    if value is None:
+        from quorate.model.problems import Refused, error
+
+        raise Refused([error("argument_missing", command=click.get_current_context().command_path, argument=argument)])
+    return value
 
 
 def local(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:

@@ -22,7 +22,7 @@ POLL_S: Final = 0.2
 
 
 def finish_after(session: Session, changed: ChangeResponse, done: str, has_ended: Callable[[], bool]) -> NoReturn:
-    """Wait until `has_ended` returns True or the time limit is over. Then print the result and end the command."""
+    """Wait until `has_ended` returns True or the timeout is over. Then print the result and end the command."""
     from quorate.model.base import replace
 
     end = time.monotonic() + (session.wait_s or 0.0)

@@ -25,18 +25,19 @@ _SAME_MEANING: Final = (
 ELSEWHERE: Final = {
     **{verb: f"group {verb} GROUP" for verb in ("start", "stop", "restart", "move")},
     **dict.fromkeys(("cluster status", "cluster show", "cluster state", "mon", "list", "show", "info"), "status"),
-    **dict.fromkeys(("log", "resource log", "resource logs", "group log", "group logs"), "logs RESOURCE"),
+    **dict.fromkeys(("log", "resource log", "resource logs", "group log", "group logs"), "logs NAME"),
     **dict.fromkeys(("resource move", "resource migrate", "resource relocate"), "group move GROUP --to NODE"),
     **dict.fromkeys(("resource ban", "resource clear"), "resource set RESOURCE --possible-owner NODE,NODE"),
     "constraint": "group set GROUP preferred_owners=NODE,NODE",
     **dict.fromkeys(("node add", "cluster node", "cluster join", "join", "host"), "token create"),
     **dict.fromkeys(("create", "group add"), "add NAME --unit UNIT"),
-    **dict.fromkeys(("config", "cluster cib"), "export"),
+    **dict.fromkeys(("cluster config", "cluster cib"), "config export"),
     **dict.fromkeys(("drain", "standby", "cluster standby"), "node drain NODE"),
+    **dict.fromkeys(("delete", "rm", "destroy"), "remove NAME"),
     "resource group": "group list",
-    "resource agents": "type list",
-    "resource failcount": "explain resource RESOURCE",
-    "cluster report": "support-bundle",
+    "resource agents": "resource type list",
+    "resource failcount": "explain RESOURCE",
+    "cluster report": "cluster support-bundle",
     "cluster verify": "validate",
     "property": "cluster set NAME=VALUE",
     "stonith": "fence list",
@@ -58,5 +59,5 @@ def suggestion(noun: str, word: str, known: Collection[str], typed: Collection[s
     if meant := ELSEWHERE.get(f"{noun} {word}".strip()):
         return f"quorate {meant}"
     same = (verb for verbs in _SAME_MEANING if noun and word in verbs for verb in verbs if verb in known)
-    found = next(same, "") or similar_name(word, known) or (f"group {word}" if noun == "explain" else "")
+    found = next(same, "") or similar_name(word, known)
     return " ".join(filter(None, ("quorate", noun, found))) if found else ""

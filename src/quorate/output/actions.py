@@ -47,7 +47,7 @@ class Action(LocalValue):
     query: Mapping[str, str] = {}
     """The parameters of the request."""
     command: str = ""
-    """The name of the command, if it differs from the name of the act."""
+    """The name of the command, with its flag, if it differs from the name of the act."""
     route: str = ""
     """The last part of the route in the API, if it differs from the name of the act."""
     waits: bool = True
@@ -152,10 +152,12 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
     ("groups", "restart"): Action("Restart {}", override="--ignore-locked", override_query=_IGNORE_LOCKED),
     ("groups", "maintenance"): _maintenance("this group"),
     ("groups", "end-maintenance"): _end_of_maintenance("this group"),
-    ("groups", "cancel-move"): Action("Cancel the move of {}"),
+    ("groups", "cancel-move"): Action("Cancel the move of {}", command="move --cancel"),
     ("groups", "destroy"): Action(
         "Destroy {}",
         "The group goes offline, and is deleted with all its resources.",
+        options=lambda _: ("--yes",),
+        command="delete --stop",
         role="administrator",
         waits=False,
         ends_object=True,
@@ -194,7 +196,10 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         "Restart {}", "The node moves its groups away, stops, and starts again.", is_done_by_node=True
     ),
     ("nodes", "clear-quarantine"): Action(
-        "End the quarantine of {}", "The node can join again, although it has failed too often.", waits=False
+        "End the quarantine of {}",
+        "The node can join again, although it has failed too often.",
+        command="resume --from-quarantine",
+        waits=False,
     ),
     ("nodes", "confirm-off"): Action(
         "Confirm that {} is off",
@@ -271,7 +276,7 @@ def command_line(kind: Kind, name: str, verb: str, action: Action, form: Form) -
     reason = ("--reason", form["reason"]) if form.get("reason") else ()
     wait = ("--wait",) if action.waits else ()
     override = (action.override,) if form.get(OVERRIDE) else ()
-    command = ("quorate", kind[:-1], action.command or verb, name)
+    command = ("quorate", kind[:-1], *(action.command or verb).split(), name)
     return shlex.join((*command, *action.options(form), *override, *reason, *wait))
 
 

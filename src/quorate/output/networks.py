@@ -7,7 +7,7 @@ from quorate.schema.networks import PathMatrix, PathView
 from quorate.schema.objects import InterfaceView, NetworkView
 
 
-def network_table(networks: tuple[NetworkView, ...]) -> Table:
+def network_table(networks: tuple[NetworkView, ...], *, with_metric: bool = True) -> Table:
     """Return a table with one row for each network."""
     rows = tuple(
         (
@@ -15,12 +15,12 @@ def network_table(networks: tuple[NetworkView, ...]) -> Table:
             network.state,
             network.role,
             ", ".join(network.prefixes),
-            f"{network.metric}{' (automatic)' if network.auto_metric else ''}",
+            *[f"{network.metric}{' (automatic)' if network.auto_metric else ''}"] * with_metric,
             _interfaces(network),
         )
         for network in networks
     )
-    return Table(("network", "state", "role", "subnets", "metric", "interfaces"), rows)
+    return Table(("network", "state", "role", "subnets", *["metric"] * with_metric, "interfaces"), rows)
 
 
 def _interfaces(network: NetworkView) -> str:

@@ -28,14 +28,14 @@ def status_headline(status: ClusterStatus) -> str:
     return f"Cluster {status.name} has {problems}: {up} of {counted(len(status.nodes), 'node')} up, {groups}."
 
 
-def cluster_facts(status: ClusterStatus) -> tuple[tuple[str, str], ...]:
+def cluster_facts(status: ClusterStatus, *, verbose: bool = False) -> tuple[tuple[str, str], ...]:
     """Return the votes, timings and other facts about the whole cluster."""
     bound = f"{status.takeover_bound_s * 1000:.0f} ms, plus the start of the resources (profile {status.profile})"
     seen, last = status.as_of, status.backup
     return (
         ("id", status.id),
         *((("address", status.address),) if status.address else ()),
-        ("coordinator", f"{status.coordinator or 'none'}, epoch {status.epoch}"),
+        ("coordinator", (status.coordinator or "none") + f", epoch {status.epoch}" * verbose),
         ("quorum", "not known" if is_outdated(status) else _votes(status.store)),
         ("takeover", bound),
         *_heartbeat_facts(status.heartbeat_intervals),
@@ -43,7 +43,7 @@ def cluster_facts(status: ClusterStatus) -> tuple[tuple[str, str], ...]:
         *(("no suspension", f"on {node}: {why}") for node, why in status.cannot_suspend.items()),
         *(("advice", f"{one.what}; {one.remedy}") for one in status.advice),
         *((("last backup", f"{last.at}, {last.path} on {last.node}"),) if last is not None and last.path else ()),
-        ("as of", f"revision {seen.revision}, {seen.age_s * 1000:.0f} ms old, from {seen.answered_by}"),
+        *[("as of", f"revision {seen.revision}, {seen.age_s * 1000:.0f} ms old, from {seen.answered_by}")] * verbose,
     )
 
 

@@ -146,7 +146,9 @@ def event_lines(event: Event) -> list[str]:
     return lines
 
 
-def _cluster(status: ClusterStatus) -> Page:
+def status_page(status: ClusterStatus, *, verbose: bool = False) -> Page:
+    """Return the page of `quorate status`. `verbose` adds the epoch, the revision and the network metrics."""
+    networks = network_table(status.networks, with_metric=verbose)
     old = " (outdated)" if is_outdated(status) else ""
     return Page(
         (
@@ -155,8 +157,8 @@ def _cluster(status: ClusterStatus) -> Page:
             *((Section(f"Groups{old}", table=_groups(status.groups)),) if status.groups else ()),
             *replicas_summary(status.groups, f"Replicas{old}"),
             Section(f"Nodes{old}", table=_nodes(status.nodes)),
-            *((Section(f"Networks{old}", table=network_table(status.networks)),) if status.networks else ()),
-            Section("Cluster", facts=cluster_facts(status)),
+            *((Section(f"Networks{old}", table=networks),) if status.networks else ()),
+            Section("Cluster", facts=cluster_facts(status, verbose=verbose)),
         )
     )
 
@@ -280,17 +282,19 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
     def restarts(group: GroupView) -> str:
         return "".join(f"; {r.name} restarted {times(r.restarts)}" for r in group.resources if r.restarts)
 
+    has_addresses = any(group.virtual_ips for group in groups)
     rows = tuple(
         (
             group.name,
             readable(group.state),
             group.desired_state,
             owner(group),
+            *[", ".join(group.virtual_ips) or "-"] * has_addresses,
             (differing(group) or counted(len(group.resources), "resource")) + restarts(group),
         )
         for group in groups
     )
-    return Table(("group", "state", "desired", "owner", "resources"), rows)
+    return Table(("group", "state", "desired", "owner", *["virtual IP"] * has_addresses, "resources"), rows)
 
 
 def _resources(resources: tuple[ResourceView, ...], *, with_group: bool) -> Table:
@@ -443,7 +447,7 @@ def _entry(kind: type[V], page: Callable[[V], Page]) -> dict[type[Value], Callab
 
 
 _PAGES: Final = {
-    **_entry(ClusterStatus, _cluster),
+    **_entry(ClusterStatus, status_page),
     **_entry(ClusterCertificateView, _certificate),
     **_entry(JobRunList, lambda value: _table_page(_job_runs(value))),
     **_entry(NodeList, lambda value: _table_page(_nodes(value.nodes))),

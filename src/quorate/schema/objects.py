@@ -240,6 +240,9 @@ class CopiesView(Value, frozen=True, kw_only=True):
     nodes: tuple[CopyView, ...] = ()
 
 
+_ADDRESS_PROPERTIES = {"ip_address": "address", "ocf:heartbeat:IPaddr2": "ip"}
+
+
 class GroupView(Value, frozen=True, kw_only=True):
     """Shows the state and settings of a group."""
 
@@ -277,6 +280,12 @@ class GroupView(Value, frozen=True, kw_only=True):
     """The groups and group sets that the group waits for."""
     settings: tuple[SettingView, ...] = ()
     """The properties that differ from their defaults, or all of them on request."""
+
+    @property
+    def virtual_ips(self) -> tuple[str, ...]:
+        """The addresses at which clients reach the group."""
+        names = ((one, _ADDRESS_PROPERTIES.get(one.type)) for one in self.resources)
+        return tuple(str(one.properties.get(name, "")) for one, name in names if name)
 
 
 class GroupPlaces(Value, frozen=True, kw_only=True):

@@ -103,7 +103,7 @@ class Changing:
     async def end_session(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show what the end of somebody's session does, or end it."""
         return await self._end(
-            request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "sign-out"), "/users"
+            request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "revoke", "--session"), "/users"
         )
 
     async def revoke_token(self, request: Request, session: str, form: dict[str, str]) -> Response:

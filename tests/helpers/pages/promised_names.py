@@ -21,6 +21,7 @@ from quorate import client
 from quorate.api.openapi.document import openapi
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.main import main
+from quorate.cli.old_names import translate
 from quorate.model.common_properties import CLASSES
 from quorate.node.config.settings import Settings
 from quorate.resources import BUILT_IN, find_manifest
@@ -43,6 +44,31 @@ def present() -> Names:
     """Return the names that the product has now."""
     places = (*_commands("quorate", main), *_api(), *_files(), *_python(), *_monitoring())
     return {place: set(names) for place, names in places}
+
+
+def renamed(before: Names) -> Names:
+    """Return the promised names with the current name of each command and option. `model/old_names.py` has both."""
+    found: Names = {}
+    for place, names in before.items():
+        if not place.startswith("quorate "):
+            found[place] = names
+            continue
+        _, path = leaf_of(translate(main, place.split()[1:])[0])
+        options = {translate(main, [*path, name])[0][-1] for name in names}
+        found.setdefault(" ".join(("quorate", *path)), set()).update(options)
+    return found
+
+
+def leaf_of(words: list[str]) -> tuple[click.Command, list[str]]:
+    """Return the command that these arguments run, and its words."""
+    command: click.Command = main
+    path = list[str]()
+    for word in words:
+        if isinstance(command, click.Group):
+            below = command.get_command(click.Context(command), word)
+            assert below is not None, words
+            command, path = below, [*path, word]
+    return command, path
 
 
 def broken(before: Names, now: Names) -> list[str]:

@@ -1,4 +1,4 @@
-"""The commands `quorate user` and `quorate console`, for people, and `quorate token`, for machines that join."""
+"""The commands `quorate user` and `quorate console`, for users, and `quorate token`, for machines that join."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ _ROLE = click.option(
 
 @click.group()
 def user() -> None:
-    """Give people access: certificates for the command line, passwords for the web console.
+    """Manage users: client certificates and web console passwords.
 
-    With a certificate, a person can use the cluster from another machine.
+    With a certificate, a user can manage the cluster from another machine.
     """
 
 
 @user.command()
-@click.argument("name", metavar="PERSON")
+@click.argument("name", metavar="USER")
 @_ROLE
 @click.option(
     "--valid-for",
@@ -42,19 +42,20 @@ def user() -> None:
     help="How long the certificate is valid.",
 )
 @click.option(
-    "--folder",
+    "--directory",
+    "folder",
     default="",
     callback=not_empty,
-    metavar="FOLDER",
-    help="Write the certificate and its key into this new folder. Default: ./CLUSTER-PERSON.",
+    metavar="DIR",
+    help="Write the certificate and its key into this new directory. Default: ./CLUSTER-USER.",
 )
 @reads
 def certificate(session: Session, name: str, role: str, days: int, folder: str) -> None:
-    r"""Issue a certificate for a person.
+    r"""Issue a client certificate for a user.
 
-    The command writes the certificate and its key into a new folder. Copy this folder to ~/.config/quorate/profiles on
-    the machine of the person, and then delete the folder on this machine. Keep the folder secret: everybody who has it
-    can act as this person.
+    The command writes a context (certificate, key and endpoints) into a new directory. Copy it to
+    ~/.config/quorate/profiles on the user's machine, and then delete it here. Keep the directory secret: anyone who has
+    it can act as this user.
 
     \b
     Example:
@@ -96,53 +97,59 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
 
 
 @user.command("list")
+@click.option("--sessions", is_flag=True, help="List the open sessions of the web console instead.")
 @reads
-def list_users(session: Session) -> None:
-    r"""List all people who have access, with their roles.
+def list_users(session: Session, sessions: bool) -> None:
+    r"""List all users with their roles, or their sessions.
 
     \b
-    Example:
+    Examples:
       quorate user list
+      quorate user list --sessions
     """
-    from quorate.schema.users import UserList
+    from quorate.schema.users import SessionList, UserList
 
-    session.show(session.fetch(UserList, "users"))
+    session.show(session.fetch(SessionList, "sessions") if sessions else session.fetch(UserList, "users"))
 
 
 @user.command("revoke")
-@click.argument("name", metavar="PERSON")
+@click.argument("name", metavar="USER|ID")
+@click.option("--session", "is_session", is_flag=True, help="Only sign out the console session with this ID or prefix.")
 @changes
-def revoke_user(session: Session, name: str) -> None:
-    r"""Take the access of a person away.
+def revoke_user(session: Session, name: str, is_session: bool) -> None:
+    r"""Revoke a user's access, or one session.
 
-    The cluster refuses the certificates, the password and the unused join tokens of this person at once. Access that
-    the person has given to other names remains: `quorate user list` shows it.
+    The cluster immediately rejects the user's certificates, password and unused join tokens. Access that the user has
+    granted to others remains: `quorate user list` shows it.
 
     \b
-    Example:
+    Examples:
       quorate user revoke ann
+      quorate user revoke --session 3f9c
     """
+    if is_session:
+        session.finish(session.change("DELETE", "sessions", name), "signed out")
     session.finish(session.change("POST", "users", name, "revoke"), "revoked")
 
 
 @user.command()
-@click.argument("name", metavar="PERSON")
+@click.argument("name", metavar="USER")
 @click.option(
     "--role",
     type=click.Choice(["viewer", "operator", "administrator"]),
-    help="What the person may do, as for `quorate user certificate`. Default: the role that the person has already.",
+    help="What the user may do, as for `quorate user certificate`. Default: the user's current role.",
 )
 @click.option(
     "--password-file",
     callback=not_empty,
     metavar="FILE",
-    help="Read the password from this file. `-`: standard input, also if it is no terminal.",
+    help="Read the password from this file. `-`: standard input, even if it is not a terminal.",
 )
 @changes
 def password(session: Session, name: str, role: str | None, password_file: str | None) -> None:
     r"""Set a password for the web console.
 
-    The password needs at least 12 characters. All present sessions of the person end.
+    The password needs at least 12 characters. All current sessions of the user are signed out.
 
     \b
     Example:
@@ -158,35 +165,6 @@ def password(session: Session, name: str, role: str | None, password_file: str |
     )
     body = PasswordRequest(password=given, role=role or "")
     session.finish(session.change("PUT", "users", name, "password", body=body), "has a new password")
-
-
-@user.command()
-@reads
-def sessions(session: Session) -> None:
-    r"""List the people who are signed in to the web console.
-
-    \b
-    Example:
-      quorate user sessions
-    """
-    from quorate.schema.users import SessionList
-
-    session.show(session.fetch(SessionList, "sessions"))
-
-
-@user.command("sign-out")
-@click.argument("id")
-@changes
-def sign_out(session: Session, id: str) -> None:  # noqa: A002 - what a person reads in the usage line
-    r"""End a session of the web console.
-
-    `quorate user sessions` shows the ID. The beginning of the ID is enough.
-
-    \b
-    Example:
-      quorate user sign-out 3f9c
-    """
-    session.finish(session.change("DELETE", "sessions", id), "signed out")
 
 
 @click.command()
@@ -228,7 +206,7 @@ def token() -> None:
 def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
     r"""Create a token with which one machine can join.
 
-    The token is shown only once. Keep it secret: everybody who has it can add a machine to the cluster. On the new
+    The token is shown only once. Keep it secret: anyone who has it can add a machine to the cluster. On the new
     machine, use `quorate node join` or, with --witness, `quorate witness join`.
 
     \b

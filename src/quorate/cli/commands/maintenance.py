@@ -22,7 +22,7 @@ FOR_OPTION = click.option(
     type=Amount("s"),
     default=0,
     help="End the maintenance automatically after this time, for example 90s, 30min, 4h or 2d. Without --for, the "
-    "maintenance lasts until you give --off.",
+    "maintenance lasts until you run the command with --off.",
 )
 OFF_OPTION = click.option("--off", is_flag=True, help="End the maintenance now.")
 

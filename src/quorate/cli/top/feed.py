@@ -1,7 +1,7 @@
 """Keeps what the screen shows up to date.
 
 Each event of the cluster is followed by a full read. Each second, a small request checks that the answer is still the
-present state. So the screen can say how old everything is, also if the node does not answer any more.
+current state. So the screen can say how old everything is, also if the node does not answer any more.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from quorate.schema.objects import AsOf, ClusterStatus, NodeList, WhoAmI
 from quorate.schema.previews import Forecast
 
 CHECK_S: Final = 1.0
-"""The time between two checks that the screen shows the present state."""
+"""The time between two checks that the screen shows the current state."""
 RETRY_S: Final = 0.5
 READ_SHARE: Final = 0.25
 """The largest share of the time in which a node works for this screen. In large clusters, one read takes seconds."""
@@ -43,7 +43,7 @@ class Answers(LocalValue):
     incidents: IncidentList
     changes: PastChanges
     read_s: float
-    """The monotonic time when `status` was last known to be the present state."""
+    """The monotonic time when `status` was last known to be the current state."""
 
 
 class Feed:
@@ -60,7 +60,7 @@ class Feed:
         """Why the last request failed. Empty if it did not."""
 
     def summary(self) -> ClusterSummary | None:
-        """Return what to show now, with its present age. Return None before the first answer."""
+        """Return what to show now, with its current age. Return None before the first answer."""
         known = self.answers
         if known is None:
             return None

@@ -68,6 +68,11 @@ PROBLEMS: Final[Messages] = {
         remedy="start the nodes: quorate node run, or systemctl start quorate. Use --force-quorum only if the majority "
         "is lost for good",
     ),
+    "data_kept": Message(
+        "the data of {group} are not deleted: {places}",
+        cause="Removing a service deletes its configuration, but no data on disks and no backups.",
+        remedy="if you no longer need the data, delete them by hand, on every node that has a copy",
+    ),
     "group_deletion_not_confirmed": Message(
         "the command deletes group {group} with all its resources",
         cause="The command needs a confirmation, because the resources are deleted, too.",
@@ -88,6 +93,11 @@ PROBLEMS: Final[Messages] = {
         "the lines from {nodes} are missing",
         cause="Each node keeps its own lines. These nodes are down, or have not answered in time.",
         remedy="see which nodes are up: quorate status",
+    ),
+    "name_deprecated": Message(
+        "`{old}` is deprecated",
+        cause="The command or option was renamed in version 2.0. The old name still has the same effect.",
+        remedy="use `{new}` instead",
     ),
     "name_given_twice": Message(
         "{option}: {name} is given twice",

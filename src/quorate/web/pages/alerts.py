@@ -124,7 +124,7 @@ def _options(wanted: NewAlertReceiver, present: NewAlertReceiver) -> Iterator[st
     """Return the options that make one receiver from another. The command line reads each secret from a file."""
     for name in _SETTINGS:
         if getattr(wanted, name) != getattr(present, name):
-            yield from (f"--{name}", getattr(wanted, name) or "-")
+            yield from ("--mode" if name == "way" else f"--{name}", getattr(wanted, name) or "-")
     for name in wanted.secrets:
         yield from ("--secret-file", f"{name}=FILE")
 

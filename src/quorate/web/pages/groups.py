@@ -114,7 +114,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
             could.get(group.name, frozenset()),
             summary.clock.when(group.since) if group.since else "",
             group.properties.get("priority"),
-            _addresses(group),
+            group.virtual_ips,
             place_of(group) if group.copies else "",
             {one.node: one.state for one in group.copies.nodes} if group.copies else None,
         )
@@ -135,11 +135,6 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
     )
 
 
-def _addresses(group: GroupView) -> tuple[str, ...]:
-    """Return the addresses at which clients reach a group."""
-    return tuple(str(one.properties.get("address", "")) for one in group.resources if one.type == "ip_address")
-
-
 def _has_moved(summary: ClusterSummary, group: GroupView) -> bool:
     return bool(group.since) and summary.clock.age_s(group.since) < DAY_S
 
@@ -154,7 +149,7 @@ def _summary(groups: Iterable[GroupView], at_risk: int) -> str:
 
 
 def _words(group: GroupView) -> Iterable[str]:
-    return group.name, group.owner, group.state, *_addresses(group), *(resource.type for resource in group.resources)
+    return group.name, group.owner, group.state, *group.virtual_ips, *(resource.type for resource in group.resources)
 
 
 class ResourceRow(LocalValue):

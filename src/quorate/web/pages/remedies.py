@@ -93,19 +93,22 @@ def _button(words: Sequence[str]) -> Button | None:
     match words:
         case ["explain", noun, name] | [noun, "show", name] if noun in _KINDS:
             return see(_KINDS[noun], name)
-        case ["what-if", "node-loss", name]:
+        case ["what-if", "--node-loss", name]:
             return see("nodes", name)
         case ["replica", "list", name]:
             return see("groups", name)
         case ["resource", "set", name, pair] if find_common(RESOURCE_PROPERTIES, pair.partition("=")[0]):
             setting, _, value = pair.partition("=")
             return _setting("resource", name, setting, value.split())
-        case ["logs", name, *_]:
+        case ["logs", name, *_] if name != "--runs":
             return Button(f"See the log of {name}", f"{page_of('resources', name)}/log")
         case ["resource", "create", _, "--group", group, *_]:
             return Button("Add a resource…", f"{page_of('groups', group)}/add")
         case [noun, "set", name, option, *values] if noun in _KINDS and option.startswith("--"):
             return _setting(noun, name, option.removeprefix("--").replace("-", "_"), values)
+        case [noun, verb, flag, name, *options] if noun in _KINDS and flag.startswith("--"):
+            acts = {action.command: own for (kind, own), action in ACTIONS.items() if kind == _KINDS[noun]}
+            return _act(_KINDS[noun], name, acts.get(f"{verb} {flag}", ""), options)
         case [noun, verb, name, *options] if noun in _KINDS:
             return _act(_KINDS[noun], name, verb, options)
     return next((button for start, button in _FIXED.items() if tuple(words[: len(start)]) == start), None)

@@ -1,5 +1,6 @@
 - name: Apply the configuration file
   ansible.builtin.command:
+    # --preview is the old name of --dry-run. In check mode, the node may still have version 1.x, which knows only that.
     cmd: >-
       quorate apply --file - --json
       {{ '--preview' if ansible_check_mode else '--wait --reason Ansible --timeout ' ~ quorate_timeout_s ~ 's' }}

@@ -1,6 +1,6 @@
-"""The commands `quorate cluster backup` and `quorate cluster show-copy`, which write, check and show backups.
+"""The commands `quorate cluster backup` and `quorate cluster show-snapshot`, which write, check and show backups.
 
-Every node keeps a local copy of the cluster database (`node.tasks.local_copy`). To show it, no cluster must run.
+Every node keeps a snapshot of the cluster database (`node.tasks.local_copy`). To show it, no cluster must run.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     "--to",
     "target",
     callback=not_empty,
-    metavar="FOLDER|FILE",
-    help="Write the backup to this file, or to a new file in this folder.",
+    metavar="DIR|FILE",
+    help="Write the backup to this file, or to a new file in this directory.",
 )
 @click.option("--check", "checked", metavar="FILE", help="Check if this backup is complete and can be restored.")
 @pass_phrase_options
@@ -40,17 +40,17 @@ if TYPE_CHECKING:
 def backup(
     session: Session, target: str | None, checked: str | None, pass_phrase_file: str | None, ask: bool, reason: str
 ) -> None:
-    r"""Write a backup of the cluster database, or check a backup.
+    r"""Back up the cluster database, or check a backup.
 
-    Give either --to or --check. The backup is one file on this machine. The backup also contains the saved files of
-    resources (checkpoints). Passwords and other secrets are included only if you give a pass phrase.
+    Specify either --to or --check. The backup is one file on this machine. The backup also contains the saved files of
+    resources (checkpoints). Passwords and other secrets are included only if you give a passphrase.
 
     Groups keep running during the backup. An existing file is replaced. Keep the backup secret, because it contains the
     whole configuration.
 
     \b
     Examples:
-      quorate cluster backup --to /var/backups/alpha.tar --pass-phrase
+      quorate cluster backup --to /var/backups/alpha.tar --passphrase
       quorate cluster backup --check /var/backups/alpha.tar
     """
     if (target is None) == (checked is None):
@@ -122,7 +122,7 @@ def _print_secrets(manifest: BackupManifest) -> None:
 
 
 def read_valid_backup(path: Path) -> tuple[Backup, bytes]:
-    """Return the backup in a file, and the bytes of the file. Raise Refused if the file is damaged or unreadable."""
+    """Return the backup in a file, and the bytes of the file. Raise Refused if the file is corrupt or unreadable."""
     from quorate.adapters.backup_files import read_backup
     from quorate.model.base import Damaged
     from quorate.model.problems import Refused, error
@@ -135,19 +135,18 @@ def read_valid_backup(path: Path) -> tuple[Backup, bytes]:
         raise Refused([error("backup_damaged", where=str(path), problem=damaged)]) from damaged
 
 
-@click.command("show-copy")
-@click.option("--file", "path", metavar="FILE", help="Show this copy or backup, instead of the copy of this machine.")
+@click.command("show-snapshot")
+@click.option("--file", "path", metavar="FILE", help="Show this snapshot or backup instead of this node's snapshot.")
 @local
-def show_copy(session: Session, path: str | None) -> None:
-    r"""Show this machine's local copy of the cluster database.
+def show_snapshot(session: Session, path: str | None) -> None:
+    r"""Show this node's snapshot of the cluster database.
 
-    The command works even if the node or the whole cluster is down. The output shows the age of the copy. Changes that
-    were made after the copy are missing. The copy is in /var/lib/quorate/copy.tar, and `quorate cluster restore` can
-    restore it.
+    The command works even if the node or the whole cluster is down. The output shows the snapshot's age. Later changes
+    are missing. The snapshot is in /var/lib/quorate/copy.tar, and `quorate cluster restore` can restore it.
 
     \b
     Example:
-      quorate cluster show-copy
+      quorate cluster show-snapshot
     """
     from quorate.control.backup.local_copy import view_copy
     from quorate.model.problems import Refused, error
@@ -164,7 +163,7 @@ def show_copy(session: Session, path: str | None) -> None:
 
 
 def _age_s(at: str, copy_path: Path) -> float:
-    """Return the age of the copy in seconds, by this machine's clock. Raise Refused."""
+    """Return the age of the snapshot in seconds, by this machine's clock. Raise Refused."""
     from datetime import UTC, datetime
 
     from quorate.model.problems import Refused, error, quoted

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, NoReturn
 import click
 
 from quorate.cli.amounts import Amount
-from quorate.cli.commands.cluster.backup import backup, show_copy
+from quorate.cli.commands.cluster.backup import backup, show_snapshot
 from quorate.cli.commands.cluster.create_cluster import create
 from quorate.cli.commands.cluster.force_quorum import start
-from quorate.cli.commands.maintenance import of_cluster
 from quorate.cli.commands.cluster.restore import restore
+from quorate.cli.commands.maintenance import of_cluster
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties
 from quorate.cli.session import (
@@ -21,6 +21,7 @@ from quorate.cli.session import (
     not_empty,
     reads,
     refuse_options,
+    required,
 )
 from quorate.cli.stop_result import finish_after, node_ended
 from quorate.cli.terminal import say
@@ -30,7 +31,15 @@ if TYPE_CHECKING:
     from quorate.schema.changes import ChangeResponse
 
 
-@click.group(cls=Noun)
+PLACES = {
+    "fault-domain": "cluster.fault_domain:fault_domain",
+    "group-set": "cluster.group_set:group_set",
+    "support-bundle": "cluster.support:support_bundle",
+}
+"""The module and the name of each subcommand that is loaded on demand."""
+
+
+@click.group(cls=Noun, places=PLACES)
 def cluster() -> None:
     """Create, show, change, back up, stop and destroy the cluster."""
 
@@ -44,28 +53,13 @@ cluster.add_command(of_cluster)
 def set_properties(session: Session, properties: tuple[str, ...]) -> None:
     r"""Set properties of the cluster.
 
-    `quorate properties cluster` lists all properties. `NAME=` without a value restores the default.
+    `quorate config show cluster` lists all properties. `NAME=` without a value restores the default.
 
     \b
     Example:
       quorate cluster set history_keep_days=100
     """
     change_properties(session, "cluster", "NAME=VALUE", properties, "cluster")
-
-
-@cluster.command()
-@click.argument("new_name", metavar="NEW_NAME")
-@changes
-def rename(session: Session, new_name: str) -> None:
-    r"""Rename the cluster.
-
-    Groups keep running.
-
-    \b
-    Example:
-      quorate cluster rename alpha
-    """
-    session.rename(new_name, "cluster")
 
 
 @cluster.command("resume-failover")
@@ -87,9 +81,9 @@ def resume_failover(session: Session) -> None:
 @cluster.command("replace-keys")
 @changes
 def replace_keys(session: Session) -> None:
-    r"""Replace the keys that all nodes share.
+    r"""Rotate the keys that all nodes share.
 
-    The nodes use these keys to recognise each other and the witness host. Use this command after a witness host has
+    The nodes use these keys to authenticate each other and the witness host. Use this command after a witness host has
     left the cluster, so that this host can no longer use the cluster database. Groups keep running. Nodes that are down
     get the new keys when they start. Tokens that nobody has used yet stop working.
 
@@ -105,40 +99,29 @@ def replace_keys(session: Session) -> None:
 
 
 @cluster.command("certificate")
-@reads
-def show_certificate(session: Session) -> None:
-    r"""Show the certificate at the cluster's own address.
-
-    With --json, the answer also contains the certificate.
-
-    \b
-    Example:
-      quorate cluster certificate
-    """
-    from quorate.schema.cluster import ClusterCertificateView
-
-    session.show(session.fetch(ClusterCertificateView, "cluster", "certificate"))
-
-
-@cluster.command("set-certificate")
-@click.argument("certificate", required=False, metavar="CERTIFICATE")
-@click.argument("key", required=False, metavar="KEY")
-@click.option("--automatic", is_flag=True, help="Let the cluster make the certificate itself again.")
+@click.argument("certificate", required=False, metavar="[CERTIFICATE]")
+@click.argument("key", required=False, metavar="[KEY]")
+@click.option("--replace", is_flag=True, help="Replace the certificate by CERTIFICATE and KEY, or with --automatic.")
+@click.option("--automatic", is_flag=True, help="With --replace: let the cluster's CA issue the certificate again.")
 @changes
-def set_certificate(session: Session, certificate: str | None, key: str | None, automatic: bool) -> None:
-    r"""Use your own certificate at the cluster's own address.
+def tls_certificate(session: Session, certificate: str | None, key: str | None, replace: bool, automatic: bool) -> None:
+    r"""Show or replace the cluster address's TLS certificate.
 
-    CERTIFICATE and KEY are files in the form PEM. Intermediate certificates follow the certificate in its file. The key
-    must not have a pass phrase.
+    CERTIFICATE and KEY are PEM files. Intermediate certificates follow the certificate in its file. The key must not
+    have a passphrase. With --json, the output also contains the certificate.
 
     \b
-    Example:
-      quorate cluster set-certificate cluster.pem cluster.key
+    Examples:
+      quorate cluster certificate
+      quorate cluster certificate --replace cluster.pem cluster.key
     """
     from quorate.cli.secret_files import read_secret
     from quorate.model.problems import Refused, error
-    from quorate.schema.cluster import GivenCertificate
+    from quorate.schema.cluster import ClusterCertificateView, GivenCertificate
 
+    if not replace:
+        session.only_reads("without --replace", "certificate", "key", "automatic")
+        return session.show(session.fetch(ClusterCertificateView, "cluster", "certificate"))
     if automatic == (key is not None):
         raise Refused([error("certificate_action_form")])
     if certificate is None or key is None:
@@ -146,6 +129,32 @@ def set_certificate(session: Session, certificate: str | None, key: str | None, 
     texts = ["\n".join(read_secret(name, path)) + "\n" for name, path in (("CERTIFICATE", certificate), ("KEY", key))]
     request = GivenCertificate(certificate=texts[0], key=texts[1])
     session.finish(session.change("PUT", "cluster", "certificate", body=request), "the certificate is used")
+
+
+@cluster.command()
+@click.argument("operation_id", metavar="[ID]", required=False)
+@click.option("--cancel", is_flag=True, help="Cancel the operation with this ID.")
+@changes
+def operations(session: Session, operation_id: str | None, cancel: bool) -> None:
+    r"""List the operations in progress, or cancel one.
+
+    These are moves, drains, evictions, and rebuilds of etcd members, oldest first.
+
+    You can cancel a move, a drain, or an eviction whose node still has groups. A group that has begun to move returns
+    to its node. A drained node takes groups again.
+
+    \b
+    Examples:
+      quorate cluster operations
+      quorate cluster operations --cancel 01KCZ5W3G0Q8Z4N6T1X2Y3V4W5
+    """
+    from quorate.schema.changes import OperationList
+
+    if cancel:
+        changed = session.change("POST", "operations", required(operation_id, "ID"), "cancel")
+        session.finish(changed, "the operation is cancelled")
+    session.only_reads("without --cancel", "operation_id")
+    session.show(session.fetch(OperationList, "operations"))
 
 
 @cluster.command()
@@ -163,18 +172,18 @@ def set_certificate(session: Session, certificate: str | None, key: str | None, 
 @click.option(
     "--in-place",
     is_flag=True,
-    help="Restart no node. Each node continues with the installed version, while all its groups run on.",
+    help="Restart no node. Each node continues with the installed version, while its groups keep running.",
 )
 @click.option("--no-restart", is_flag=True, help="Only run the command. The nodes keep their version for now.")
 @click.option("--node", "nodes", multiple=True, callback=not_empty, metavar="NODE", help="Upgrade only this node.")
-@click.option("--accept-outage", is_flag=True, help="Go on even if groups are offline meanwhile.")
+@click.option("--accept-outage", is_flag=True, help="Continue even if groups are offline meanwhile.")
 @click.option(
     "--timeout",
     "limit_s",
     type=Amount("s", 86_400),
     default="15min",
     show_default=True,
-    help="Longest wait for each step.",
+    help="Timeout for each step.",
 )
 @reads
 def upgrade(
@@ -187,13 +196,13 @@ def upgrade(
     accept_outage: bool,
     limit_s: int,
 ) -> None:
-    r"""Upgrade one node after the other.
+    r"""Do a rolling upgrade, one node at a time.
 
     For each node, the command waits until the cluster can do without this node. Then it runs your command, moves the
-    groups away, restarts the node, and waits until it is up again. With --in-place, the groups stay and run on.
+    groups away, restarts the node, and waits until it is up again. With --in-place, the groups stay and keep running.
 
-    If a step fails, or if the cluster would lose its redundancy, the upgrade stops there. The same command goes on
-    later.
+    If a step fails, or if the cluster would lose its redundancy, the upgrade stops there. Run the same command again to
+    continue.
 
     \b
     Examples:
@@ -237,14 +246,14 @@ def upgrade(
 @cluster.command("upgrade-level")
 @changes
 def upgrade_level(session: Session) -> None:
-    r"""Enable the functions of a new release after an upgrade.
+    r"""Raise the functional level after an upgrade.
 
-    Every node must be up and run the new release. Groups keep running. You cannot undo this command: afterwards, nodes
-    with an older release cannot take part in the cluster.
+    This enables the features of the new release. Every node must be up and run that release. Groups keep running. You
+    cannot undo this command: afterwards, nodes with an older release cannot take part in the cluster.
 
     \b
     Example:
-      quorate cluster upgrade-level --preview
+      quorate cluster upgrade-level --dry-run
     """
     session.finish(
         session.change("POST", "cluster", "upgrade-level"), "all functions of the installed release are enabled"
@@ -299,5 +308,5 @@ def wait_for_end(session: Session, changed: ChangeResponse, done: str, begun: st
     finish_after(session, changed, done, lambda: node_ended(session, here=here))
 
 
-for _command in (create, start, backup, restore, show_copy):
+for _command in (create, start, backup, restore, show_snapshot):
     cluster.add_command(_command)

@@ -56,19 +56,19 @@ node_name_option = click.option(
     metavar="PROFILE",
     help="Timings: default, fast (one switch, fast disks) or wide (distant sites).",
 )
-@click.option("--address", default="", callback=not_empty, metavar="ADDRESS", help="The cluster's own address.")
+@click.option("--address", default="", callback=not_empty, metavar="ADDRESS", help="Virtual IP of the cluster itself.")
 @click.option(
     "--fabric-prefix",
     default="",
     callback=not_empty,
     metavar="SUBNET",
-    help="Subnet for the database's own addresses. Default: a part of 100.64.0.0/10.",
+    help="Subnet for the internal addresses of the cluster database. Default: a part of 100.64.0.0/10.",
 )
 @click.option("--no-fabric", is_flag=True, help="Use this in a cloud, and if routers are between the nodes.")
 @port_option
 @node_name_option
-@click.option("--no-check", is_flag=True, help="Go on even if a check of a machine fails.")
-@click.option("--yes", is_flag=True, help="Do not ask before the machines are changed.")
+@click.option("--no-check", is_flag=True, help="Continue even if a check of a machine fails.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @ssh_options
 @local
 def create(
@@ -91,7 +91,7 @@ def create(
     r"""Create a cluster.
 
     With HOSTs, the command checks these machines over ssh, proposes names and networks, asks once, and starts all
-    nodes. After an interruption, run it again: it goes on.
+    nodes. After an interruption, run it again to continue.
 
     Without HOST, this machine becomes the first node.
 

@@ -1,4 +1,4 @@
-"""The commands `quorate fault-domain`, for sites, racks and chassis."""
+"""The commands `quorate cluster fault-domain`, for sites, racks and chassis."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import cast
 import click
 
 from quorate.cli.noun import Noun
-from quorate.cli.session import Session, changes, not_empty, reads
+from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
 
 
 @click.group("fault-domain", cls=Noun)
@@ -19,9 +19,9 @@ def fault_domain() -> None:
     """
 
 
-_DESCRIPTION = click.option("--description", default=None, metavar="TEXT", help="Set a comment for people.")
+_DESCRIPTION = click.option("--description", default=None, metavar="TEXT", help="Set a description.")
 _LOCATION = click.option(
-    "--location", default=None, metavar="TEXT", help="Set where people find it, for example an address or a room."
+    "--location", default=None, metavar="TEXT", help="Set the physical location, for example an address or a room."
 )
 
 
@@ -30,9 +30,11 @@ _LOCATION = click.option(
 def list_domains(session: Session) -> None:
     r"""List all fault domains and their nodes.
 
+    With --json, the output has the format that `quorate cluster fault-domain set --from-file` reads.
+
     \b
     Example:
-      quorate fault-domain list
+      quorate cluster fault-domain list
     """
     from quorate.output.fault_domains import fault_domains_page
     from quorate.schema.fault_domains import FaultDomainList
@@ -61,8 +63,8 @@ def create(
 
     \b
     Example:
-      quorate fault-domain create north
-      quorate fault-domain create rack4 --in north
+      quorate cluster fault-domain create north
+      quorate cluster fault-domain create rack4 --in north
     """
     from quorate.model.fault_domains import FaultDomainKind
     from quorate.schema.fault_domains import NewFaultDomain
@@ -78,48 +80,38 @@ def create(
 
 
 @fault_domain.command("set")
-@click.argument("name", metavar="NAME")
+@click.argument("name", metavar="NAME|FILE")
+@click.option("--to", "parent", metavar="PARENT", help="Move it, with its nodes, into this site or rack.")
 @_DESCRIPTION
 @_LOCATION
+@click.option("--from-file", is_flag=True, help="Replace all fault domains by those in FILE. `-`: standard input.")
 @changes
-def describe(session: Session, name: str, description: str | None, location: str | None) -> None:
-    r"""Describe a fault domain.
+def change(session: Session, /, name: str, from_file: bool, **fields: str | None) -> None:
+    r"""Move or describe a fault domain, or replace all of them.
+
+    FILE is the output of `quorate cluster fault-domain list --json`. Nodes that it does not name are then in no fault
+    domain.
 
     \b
-    Example:
-      quorate fault-domain set rack4 --location "cellar, second row"
+    Examples:
+      quorate cluster fault-domain set rack4 --to south --location "cellar, second row"
+      quorate cluster fault-domain set --from-file places.json --dry-run
     """
-    _change(session, name, "changed", description=description, location=location)
+    from quorate.model.base import Damaged, decode
+    from quorate.model.problems import Refused, error
+    from quorate.schema.fault_domains import FaultDomainChange
 
-
-@fault_domain.command()
-@click.argument("name", metavar="NAME")
-@click.argument("new_name", metavar="NEW_NAME")
-@changes
-def rename(session: Session, name: str, new_name: str) -> None:
-    r"""Rename a fault domain. Its nodes stay in it.
-
-    \b
-    Example:
-      quorate fault-domain rename rack4 rack5
-    """
-    _change(session, name, "renamed", name=new_name)
-
-
-@fault_domain.command()
-@click.argument("name", metavar="NAME")
-@click.option("--to", "parent", required=True, metavar="PARENT", help="Move it into this site or rack.")
-@changes
-def move(session: Session, name: str, parent: str) -> None:
-    r"""Move a rack to another site, or a chassis to another rack.
-
-    The nodes move with it.
-
-    \b
-    Example:
-      quorate fault-domain move rack4 --to south
-    """
-    _change(session, name, "moved", parent=parent)
+    if not from_file:
+        changed = session.change("PATCH", "fault-domains", name, body=FaultDomainChange(**fields))
+        session.finish(changed, "changed" if fields["parent"] is None else "moved")
+    refuse_options("with --from-file", *fields)
+    try:
+        with click.open_file(name, "rb") as opened:
+            given = decode(opened.read(), dict[str, object], name)  # the cluster rejects invalid fields
+    except (OSError, Damaged) as problem:
+        why = problem.strerror if isinstance(problem, OSError) else problem
+        raise Refused([error("fault_domains_unreadable", file=name, problem=why)]) from problem
+    session.finish(session.change("PUT", "fault-domains", body=given), "imported")
 
 
 @fault_domain.command()
@@ -130,51 +122,6 @@ def delete(session: Session, name: str) -> None:
 
     \b
     Example:
-      quorate fault-domain delete rack4
+      quorate cluster fault-domain delete rack4
     """
     session.finish(session.change("DELETE", "fault-domains", name), "deleted")
-
-
-@fault_domain.command()
-@reads
-def export(session: Session) -> None:
-    r"""Print all fault domains in the form that `import` reads.
-
-    \b
-    Example:
-      quorate fault-domain export
-    """
-    from quorate.schema.fault_domains import FaultDomainList
-
-    session.print_json(session.fetch(FaultDomainList, "fault-domains"))
-
-
-@fault_domain.command("import")
-@click.argument("file", type=click.Path(dir_okay=False, allow_dash=True))
-@changes
-def import_domains(session: Session, file: str) -> None:
-    r"""Replace all fault domains by those of an export.
-
-    The nodes get the places that the export gives them. Nodes that the export does not name are then in no fault
-    domain. With --preview, the command says what would be deleted.
-
-    \b
-    Example:
-      quorate fault-domain import places.json --preview
-    """
-    from quorate.model.base import Damaged, decode
-    from quorate.model.problems import Refused, error
-
-    try:
-        with click.open_file(file, "rb") as opened:
-            given = decode(opened.read(), dict[str, object], file)  # the cluster refuses wrong fields
-    except (OSError, Damaged) as problem:
-        why = problem.strerror if isinstance(problem, OSError) else problem
-        raise Refused([error("fault_domains_unreadable", file=file, problem=why)]) from problem
-    session.finish(session.change("PUT", "fault-domains", body=given), "imported")
-
-
-def _change(session: Session, own: str, done: str, **fields: str | None) -> None:
-    from quorate.schema.fault_domains import FaultDomainChange
-
-    session.finish(session.change("PATCH", "fault-domains", own, body=FaultDomainChange(**fields)), done)

@@ -1,4 +1,4 @@
-"""The command `quorate cluster start --force-quorum`, for a cluster that has lost its majority for good.
+"""The command `quorate cluster start --force-quorum`, for a cluster that has permanently lost its quorum.
 
 The user must confirm the consequences first. `node.setup.force_quorum` does the work.
 """
@@ -20,7 +20,7 @@ from quorate.runtime.own_programs import start_command
 @click.option(
     "--force-quorum",
     is_flag=True,
-    help="Confirm that this node goes on alone, with its own data. The command refuses to run without this option.",
+    help="Confirm that this node continues alone, with its own data. The command refuses to run without this option.",
 )
 @click.option(
     "--without",
@@ -40,14 +40,14 @@ from quorate.runtime.own_programs import start_command
 )
 @local
 def start(session: Session, force_quorum: bool, without: tuple[str, ...], confirmed: str) -> None:
-    r"""Start a cluster that has permanently lost its majority.
+    r"""Start a cluster that has permanently lost its quorum.
 
     Run this command on the node with the newest data; `quorate status` names it. This node must be stopped. Changes
     that only the lost voters have are lost.
 
     First make sure that the lost nodes are off. If a lost node still runs, there are two clusters, and groups may run
-    twice. After the command, start this node: `systemctl start quorate`. A lost node that returns discards its own data
-    and joins again.
+    twice (split brain). After the command, start this node: `systemctl start quorate`. A lost node that returns
+    discards its own data and joins again.
 
     If a majority can still be started, do not use this command: the cluster starts when its nodes start.
 

@@ -1,4 +1,4 @@
-"""The commands `quorate group-set`, for group sets."""
+"""The commands `quorate cluster group-set`, for group sets."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def _set_options(function: Callable[P, R]) -> Callable[P, R]:
             help="When enough groups of the set are ready, wait this long before the set itself counts as ready. "
             "Default for a new set: 20s.",
         ),
-        click.option("--description", default=None, metavar="TEXT", help="Set a comment about the set, for people."),
+        click.option("--description", default=None, metavar="TEXT", help="Set a description."),
     )
     for option in reversed(options):  # the help text lists the option first that is added last
         function = option(function)
@@ -113,7 +113,7 @@ def create(session: Session, /, name: str, **settings: object) -> None:
 
     \b
     Example:
-      quorate group-set create databases --groups db1,db2 --ready online
+      quorate cluster group-set create databases --groups db1,db2 --ready online
     """
     session.finish(session.change("POST", "sets", body=_request(name, **settings)), "created")  # type: ignore[arg-type]
 
@@ -125,11 +125,11 @@ def create(session: Session, /, name: str, **settings: object) -> None:
 def change(session: Session, /, name: str, **settings: object) -> None:
     r"""Change a group set.
 
-    Settings that you do not give stay the same. Groups that run are not affected.
+    Settings that you do not specify stay the same. Groups that run are not affected.
 
     \b
     Example:
-      quorate group-set set databases --count majority --delay 10s
+      quorate cluster group-set set databases --count majority --delay 10s
     """
     session.finish(session.change("PATCH", "sets", name, body=_request("", **settings)), "changed")  # type: ignore[arg-type]
 
@@ -144,35 +144,24 @@ def delete(session: Session, name: str) -> None:
 
     \b
     Example:
-      quorate group-set delete databases
+      quorate cluster group-set delete databases
     """
     session.finish(session.change("DELETE", "sets", name), "deleted")
 
 
 @group_set.command("list")
+@click.argument("name", metavar="[SET]", required=False)
 @reads
-def list_sets(session: Session) -> None:
-    r"""List all group sets.
+def list_sets(session: Session, name: str | None) -> None:
+    r"""List the group sets.
+
+    With SET, show only this set.
 
     \b
-    Example:
-      quorate group-set list
+    Examples:
+      quorate cluster group-set list
+      quorate cluster group-set list databases
     """
-    from quorate.schema.group_sets import GroupSetList
+    from quorate.schema.group_sets import GroupSetList, GroupSetView
 
-    session.show(session.fetch(GroupSetList, "sets"))
-
-
-@group_set.command()
-@click.argument("name", metavar="SET")
-@reads
-def show(session: Session, name: str) -> None:
-    r"""Show one group set.
-
-    \b
-    Example:
-      quorate group-set show databases
-    """
-    from quorate.schema.group_sets import GroupSetView
-
-    session.show(session.fetch(GroupSetView, "sets", name))
+    session.show(session.fetch(GroupSetList, "sets") if name is None else session.fetch(GroupSetView, "sets", name))

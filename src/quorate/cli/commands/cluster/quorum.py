@@ -7,7 +7,7 @@ from typing import get_args
 
 import click
 
-from quorate.cli.session import Session, changes, not_empty, reads
+from quorate.cli.session import Session, changes, not_empty, reads, refuse_options, required
 from quorate.cli.terminal import say
 from quorate.model.quorum.configuration import QuorumModel
 
@@ -18,18 +18,33 @@ def quorum() -> None:
 
 
 @quorum.command()
+@click.argument("voters", nargs=-1, metavar="[VOTER]...")
+@click.option("--without", is_flag=True, help="Only check if the cluster would keep its quorum without the VOTERs.")
 @reads
-def show(session: Session) -> None:
-    r"""Show the voters, and if the cluster survives the loss of each.
+def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
+    r"""Show the voters, and if the cluster survives their loss.
+
+    VOTER is a node, or `quorum` for the quorum storage or witness host. With --without, the exit status is 0 if the
+    quorum would be kept, and 1 if it would be lost.
 
     \b
-    Example:
+    Examples:
       quorate quorum show
+      quorate quorum show --without node2 node3
     """
-    from quorate.schema.quorum import QuorumView
+    from quorate.schema.quorum import LossAnswer, QuorumView
 
-    session.warns_if_outdated = False  # the answer describes this problem itself
-    session.show(session.fetch(QuorumView, "quorum"))
+    if not without:
+        refuse_options("unless you add --without", "voters")
+        session.warns_if_outdated = False  # the response describes this problem itself
+        return session.show(session.fetch(QuorumView, "quorum"))
+    query = {"without": ",".join(required(voters or None, "VOTER"))}
+    answer = session.fetch(LossAnswer, "quorum", "would-hold", query=query)
+    if session.as_json:
+        session.print_json(answer)
+    else:
+        say(f"without {', '.join(voters)} the quorum would be {answer.quorum}")
+    sys.exit(answer.answer)
 
 
 @quorum.command("set")
@@ -38,7 +53,7 @@ def show(session: Session) -> None:
     "--directory",
     default=None,
     metavar="PATH",
-    help="Use this shared folder as quorum storage. Every node must reach the folder under the same path.",
+    help="Use this shared directory as quorum storage. Every node must reach the directory under the same path.",
 )
 @click.option(
     "--device",
@@ -56,7 +71,7 @@ def show(session: Session) -> None:
     "--share",
     default=None,
     metavar="PATH",
-    help="Keep the record of the light witness in this folder, on a share that both nodes mount.",
+    help="Keep the record of the light witness in this directory, on a share that both nodes mount.",
 )
 @click.option(
     "--s3",
@@ -105,9 +120,9 @@ def set_model(
                               or a witness host.
       disk_only               Only the quorum storage votes.
       light_witness           Two nodes vote. If one is lost, a record on a
-                              share or in a bucket lets the other go on.
+                              share or in a bucket lets the other continue.
 
-    Without MODEL, the model stays the same. Groups keep running. With --wait, the command ends when all votes have
+    Without MODEL, the model stays the same. Groups keep running. With --wait, the command exits when all votes have
     changed.
 
     The command is refused if the cluster could then lose its majority. To replace the storage or witness, first set
@@ -135,26 +150,3 @@ def set_model(
         "quorum configuration changed",
         "quorum configuration saved; the votes are being changed",
     )
-
-
-@quorum.command("would-hold")
-@click.argument("without", nargs=-1, required=True, metavar="VOTER...")
-@reads
-def would_hold(session: Session, without: tuple[str, ...]) -> None:
-    r"""Check if a majority would remain without some voters.
-
-    VOTER is a node, or `quorum` for the quorum storage or witness host. The command changes nothing. The exit status is
-    0 if the majority would remain, and 1 if it would be lost.
-
-    \b
-    Example:
-      quorate quorum would-hold node2 node3
-    """
-    from quorate.schema.quorum import LossAnswer
-
-    answer = session.fetch(LossAnswer, "quorum", "would-hold", query={"without": ",".join(without)})
-    if session.as_json:
-        session.print_json(answer)
-    else:
-        say(f"without {', '.join(without)} the quorum would be {answer.quorum}")
-    sys.exit(answer.answer)

@@ -25,7 +25,7 @@ ANSWER_LIMIT_S = 600.0
 
 @click.command("restore")
 @click.argument("file", type=click.Path(path_type=Path))
-@click.option("--preview", is_flag=True, help="Show what the restore would add, change and remove, but change nothing.")
+@click.option("--dry-run", "preview", is_flag=True, help="Only show what the restore would add, change and remove.")
 @click.option("--yes", is_flag=True, help="Confirm the restore. This is needed while other nodes are up.")
 @click.option("--force", is_flag=True, help="Stop the groups that change, if they are online. Includes --yes.")
 @click.option(
@@ -68,11 +68,11 @@ def restore(
     removed. Nodes and votes do not change, and groups stay on their nodes.
 
     Groups that change must be offline, and stay offline afterwards. Other groups keep running. Secrets keep their
-    present values if they are not in the backup, or if you do not give the pass phrase of the backup.
+    current values if they are not in the backup, or if you do not give the passphrase of the backup.
 
     \b
     Examples:
-      quorate cluster restore /var/backups/alpha.tar --preview
+      quorate cluster restore /var/backups/alpha.tar --dry-run
       quorate cluster restore /var/backups/alpha.tar --yes
     """
     from quorate.model.backup.restore import RestoreAnswer, RestoreRequest

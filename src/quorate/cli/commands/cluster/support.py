@@ -1,4 +1,4 @@
-"""The command `quorate support-bundle`, which collects what people need to find a fault."""
+"""The command `quorate cluster support-bundle`, which collects diagnostics."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from quorate.cli.terminal import say, say_progress
     type=Amount("s", 30 * 86_400),
     default="24h",
     show_default=True,
-    help="Collect the logs of this time.",
+    help="Collect the logs of this past period.",
 )
 @click.option(
     "--max-size",
@@ -38,14 +38,14 @@ from quorate.cli.terminal import say, say_progress
 )
 @reads
 def support_bundle(session: Session, target: str | None, since_s: int, limit_mb: int) -> None:
-    r"""Collect logs, states and settings of all nodes in one archive.
+    r"""Archive the logs, states and settings of all nodes.
 
-    The archive also has a timeline with the lines of all nodes, corrected by the differences between their clocks.
-    Passwords, tokens and private keys of the cluster are removed. README.txt in the archive lists the content.
+    The archive also has a timeline with the lines of all nodes, corrected for clock skew. Passwords, tokens and private
+    keys of the cluster are removed. README.txt in the archive lists the content.
 
     \b
     Example:
-      quorate support-bundle --since 2h
+      quorate cluster support-bundle --since 2h
     """
     from quorate.cli.support_archive import SupportArchive, now_s
     from quorate.model.problems import Refused, error

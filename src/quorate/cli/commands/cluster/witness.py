@@ -64,7 +64,7 @@ def join(
 ) -> None:
     r"""Make this machine a witness host of a cluster.
 
-    First make a token with `quorate token create --witness` on a node of the cluster. Write `-` instead of TOKEN, so
+    First create a token with `quorate token create --witness` on a node of the cluster. Write `-` instead of TOKEN, so
     that the command asks for the token. Do not write the token itself, because every user of this machine can read
     command lines.
 
@@ -100,13 +100,13 @@ def _enrol(token: JoinToken, request: WitnessRequest) -> WitnessAnswer:
     default="",
     callback=not_empty,
     metavar="PATH",
-    help="Use this program etcd for the cluster database. Default: the installed one.",
+    help="Use this etcd binary for the cluster database. Default: the installed one.",
 )
 @local
 def serve(session: Session, etcd: str) -> None:
     r"""Run the witness host in the foreground.
 
-    The witness host serves all clusters that this machine has joined. The command ends after SIGTERM or Ctrl+C. The
+    The witness host serves all clusters that this machine has joined. The command exits after SIGTERM or Ctrl+C. The
     systemd unit `quorate-witness` runs this command.
 
     \b

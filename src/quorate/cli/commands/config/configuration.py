@@ -1,4 +1,4 @@
-"""The commands `quorate export`, `apply` and `diff`, for configuration files."""
+"""The commands `quorate config`, `apply` and `diff`."""
 
 from __future__ import annotations
 
@@ -8,9 +8,21 @@ from typing import TYPE_CHECKING
 
 import click
 
+from quorate.cli.completion import ObjectName
 from quorate.cli.exit_statuses import Exit
+from quorate.cli.noun import Noun
 from quorate.cli.secret_files import read_secret, read_text
-from quorate.cli.session import Session, changes, ignore_agent, not_empty, parse_pairs, print_problem, reads
+from quorate.cli.session import (
+    Session,
+    changes,
+    ignore_agent,
+    not_empty,
+    parse_pairs,
+    print_problem,
+    reads,
+    refuse_options,
+    required,
+)
 from quorate.cli.terminal import print_page, say, write_file_text
 from quorate.model.shown_text import counted
 
@@ -21,24 +33,65 @@ ANSWER_LIMIT_S = 120.0
 """The longest wait for the answer, in seconds. Agents check the properties of new resources, one after the other."""
 
 
+PLACES = {
+    "show": "config.properties:show",
+    "set": "config.properties:set_several",
+    "import": "config.importing:import_",
+}
+"""The module and the name of each subcommand that is loaded on demand."""
+
+
+@click.group(cls=Noun, places=PLACES)
+def config() -> None:
+    """Show, change, export and import the configuration, and rename objects."""
+
+
+@config.command()
+@click.argument(
+    "kind", metavar="CLASS", type=click.Choice(["cluster", "node", "group", "resource", "network", "fault-domain"])
+)
+@click.argument("name", metavar="NAME", type=ObjectName())
+@click.argument("new_name", metavar="[NEW_NAME]", required=False)
+@changes
+def rename(session: Session, kind: str, name: str, new_name: str | None) -> None:
+    r"""Rename the cluster or one of its objects.
+
+    CLASS is cluster, node, group, resource, network or fault-domain. For the cluster, give only the new name. Groups
+    keep running, and certificates stay valid.
+
+    \b
+    Examples:
+      quorate config rename group web shop
+      quorate config rename cluster alpha
+    """
+    from quorate.schema.changes import NewName
+
+    if kind == "cluster":
+        refuse_options("for the cluster, which needs only one name", "new_name")
+        session.finish(session.change("POST", "cluster", "rename", body=NewName(name=name)), "renamed")
+    method, *verb = ("PATCH",) if kind == "fault-domain" else ("POST", "rename")
+    body = NewName(name=required(new_name, "NEW_NAME"))
+    session.finish(session.change(method, f"{kind}s", name, *verb, body=body), "renamed")
+
+
 def _file_option(function: Callable[..., None]) -> Callable[..., None]:
-    words = "Configuration file, as `quorate export` writes it. `-`: standard input."
+    words = "Configuration file, as `quorate config export` writes it. `-`: standard input."
     return click.option("-f", "--file", "file", required=True, metavar="FILE", help=words)(function)
 
 
-@click.command()
+@config.command()
 @click.option(
     "--managed-by",
-    "mark",
+    "managed_by",
     default="",
     callback=not_empty,
-    metavar="MARK",
-    help="Write only the objects that the configuration file with this mark has.",
+    metavar="LABEL",
+    help="Export only the objects with this managed_by label.",
 )
-@click.option("--states", is_flag=True, help="Write for each group if it should be online or offline.")
+@click.option("--states", is_flag=True, help="Include each group's desired state: online or offline.")
 @reads
-def export(session: Session, mark: str, states: bool) -> None:
-    r"""Write the configuration of the cluster as a file that you can edit.
+def export(session: Session, managed_by: str, states: bool) -> None:
+    r"""Print the configuration as a YAML file that you can edit.
 
     The file has the groups, resources, group sets, fence devices and alert receivers, and all settings that differ from
     their defaults.
@@ -46,11 +99,11 @@ def export(session: Session, mark: str, states: bool) -> None:
 
     \b
     Example:
-      quorate export --managed-by web-team
+      quorate config export --managed-by web-team
     """
     from quorate.schema.configuration import ConfigurationText
 
-    query = ({"managed_by": mark} if mark else {}) | ({"states": "true"} if states else {})
+    query = ({"managed_by": managed_by} if managed_by else {}) | ({"states": "true"} if states else {})
     found = session.fetch(ConfigurationText, "configuration", query=query)
     if session.as_json:
         return session.print_json(found)
@@ -70,17 +123,17 @@ def export(session: Session, mark: str, states: bool) -> None:
 @ignore_agent
 @changes
 def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: bool) -> None:
-    r"""Make the cluster as a configuration file says.
+    r"""Apply a configuration file to the cluster.
 
-    All changes are made together, or none. `quorate history revert` takes them back together, too. Groups that are
-    online keep running, unless the preview says something else. `state: online` starts a group, and `state: offline`
-    stops it. Without a state, a new group is offline.
+    The change is atomic, and `quorate history revert` undoes it as a whole. Groups that are online keep running, unless
+    --dry-run shows otherwise. `state: online` starts a group, and `state: offline` stops it. Without a state, a new
+    group is offline.
 
-    Objects that are not in the file any more are removed only if they have the mark of this file (managed_by).
+    Objects that are not in the file any more are removed only if they have the managed_by label of this file.
 
     \b
     Example:
-      quorate apply -f cluster.yaml --preview
+      quorate apply -f cluster.yaml --dry-run
     """
     from quorate.schema.configuration import ConfigurationRequest
 

@@ -72,26 +72,11 @@ def _row(change: PastChange) -> tuple[str, ...]:
     return (str(change.revision), record.at, record.author, what, change.result or record.detail, record.reason)
 
 
-@history.command("runs")
-@click.argument("job", metavar="JOB")
-@reads
-def list_job_runs(session: Session, job: str) -> None:
-    r"""List the last runs of a scheduled job, newest first.
-
-    \b
-    Example:
-      quorate history runs nightly-backup
-    """
-    from quorate.schema.resources import JobRunList
-
-    session.show(session.fetch(JobRunList, "resources", job, "runs"))
-
-
 @history.command("show")
 @click.argument("change", metavar="REVISION|ID")
 @reads
 def show(session: Session, change: str) -> None:
-    r"""Show one change with all former and new values.
+    r"""Show one change with all previous and new values.
 
     Give the revision or the ID of the change. `quorate history list` shows the revisions.
 
@@ -141,7 +126,7 @@ def show(session: Session, change: str) -> None:
 def diff(session: Session, since: str, until: str, about: str) -> None:
     r"""Compare the configuration at two times.
 
-    Give one revision to compare it with the present configuration. Give two revisions to compare them with each other.
+    Give one revision to compare it with the current configuration. Give two revisions to compare them with each other.
     `quorate history list` shows the revisions. If you give the ID of a change, the configuration just after that change
     is used.
 
@@ -177,8 +162,8 @@ def diff(session: Session, since: str, until: str, about: str) -> None:
 def revert(session: Session, change: str, force: bool) -> None:
     r"""Revert one change.
 
-    The fields that were changed get their former values. Later changes of other fields stay. Groups and resources that
-    were deleted come back offline. The revert is recorded as a new change, so you can revert it, too.
+    The fields that were changed get their previous values. Later changes of other fields stay. Groups and resources
+    that were deleted come back offline. The revert is recorded as a new change, so you can revert it, too.
 
     The command is refused if the same fields were changed later, except with --force. The revert is also refused if the
     ordinary command for the same change would be refused.

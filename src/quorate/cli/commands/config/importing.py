@@ -1,4 +1,4 @@
-"""The commands `quorate import`, which read the configuration of other cluster software."""
+"""The command `quorate config import`, which converts the configuration of other cluster software."""
 
 from __future__ import annotations
 
@@ -11,52 +11,40 @@ from quorate.cli.session import Session, local, print_problem
 from quorate.cli.terminal import write_file_text
 
 if TYPE_CHECKING:
-    from quorate.importers.report import Imported
     from quorate.model.resources.resource_type import Manifest
 
 
-@click.group("import")
-def import_() -> None:
-    """Make a configuration file from the files of Pacemaker or keepalived.
-
-    The commands change nothing, and need no cluster. The result begins with a report that says what became of each
-    line. Standard error has everything that was not carried over, or that has another meaning now.
-    """
-
-
-@import_.command()
+@click.command("import")
+@click.argument("source", type=click.Choice(["pacemaker", "keepalived"]))
 @click.argument("file", metavar="FILE")
 @local
-def pacemaker(session: Session, file: str) -> None:
-    r"""Read the configuration of a Pacemaker cluster.
+def import_(session: Session, source: str, file: str) -> None:
+    r"""Convert a Pacemaker or keepalived configuration.
 
-    The result is a configuration file. `cibadmin --query` writes the configuration of Pacemaker. `-`: read standard
-    input. Run the command on a machine that has the OCF agents, so that it can check their parameters.
+    The command changes nothing, and needs no cluster. It prints a configuration file, which begins with a report on
+    each line of FILE. Standard error lists everything that was not converted, or whose meaning has changed.
 
-    \b
-    Example:
-      quorate import pacemaker cib.xml
-    """
-    from quorate.importers.pacemaker import import_pacemaker
-
-    _print(session, import_pacemaker(read_text(file).encode(), file, manifest_or_reason))
-
-
-@import_.command()
-@click.argument("file", metavar="FILE")
-@local
-def keepalived(session: Session, file: str) -> None:
-    r"""Read the addresses in a file of keepalived.
-
-    The result is a configuration file. `-`: read standard input.
+    FILE is the output of `cibadmin --query`, or keepalived.conf. `-`: standard input. For Pacemaker, run the command on
+    a machine that has the OCF agents, so that it can validate their parameters.
 
     \b
-    Example:
-      quorate import keepalived /etc/keepalived/keepalived.conf
+    Examples:
+      quorate config import pacemaker cib.xml
+      quorate config import keepalived /etc/keepalived/keepalived.conf
     """
     from quorate.importers.keepalived import import_keepalived
+    from quorate.importers.pacemaker import import_pacemaker
 
-    _print(session, import_keepalived(read_text(file), file))
+    text = read_text(file)
+    if source == "pacemaker":
+        found = import_pacemaker(text.encode(), file, manifest_or_reason)
+    else:
+        found = import_keepalived(text, file)
+    if session.as_json:
+        return session.print_json(found)
+    for problem in found.not_carried_over:
+        print_problem(problem)
+    write_file_text(found.text)
 
 
 def manifest_or_reason(type_name: str) -> Manifest | str:
@@ -67,11 +55,3 @@ def manifest_or_reason(type_name: str) -> Manifest | str:
         return find_manifest(type_name)
     except UnknownType as problem:
         return str(problem)
-
-
-def _print(session: Session, found: Imported) -> None:
-    if session.as_json:
-        return session.print_json(found)
-    for problem in found.not_carried_over:
-        print_problem(problem)
-    write_file_text(found.text)

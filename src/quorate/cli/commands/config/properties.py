@@ -1,4 +1,4 @@
-"""The commands `quorate properties` and `quorate set`, for the properties of all classes of objects."""
+"""The commands `quorate config show` and `quorate config set`, for the properties of all objects."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 @click.argument("name", default="", metavar="[NAME]")
 @click.option("--wsfc", is_flag=True, help="Show plain numbers, and the names of Windows Server Failover Clustering.")
 @reads
-def properties(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
-    r"""Show properties of the cluster, nodes, groups and other objects.
+def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
+    r"""Show the properties of the cluster and its objects.
 
     CLASS is cluster, node, group, set (group sets), resource, type (resource types), network or interface. Without
     CLASS, all objects are shown. Without NAME, all objects of the class are shown. If there are none, the defaults are
@@ -38,7 +38,7 @@ def properties(session: Session, kind: str | None, name: str, wsfc: bool) -> Non
 
     \b
     Example:
-      quorate properties group web
+      quorate config show group web
     """
     from quorate.schema.properties import PropertyList
 
@@ -56,11 +56,11 @@ def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) ->
 
     To name an object, write CLASS/NAME. Write the new values of its properties after it, as PROPERTY=VALUE. CLASS is
     node, group, set, resource, network or interface. For the cluster itself, write `cluster` without a name.
-    `PROPERTY=` restores the default. If one value is wrong, nothing is changed.
+    `PROPERTY=` restores the default. If one value is invalid, nothing is changed.
 
     \b
     Example:
-      quorate set group/web priority=3000 resource/web/site restart_threshold=1
+      quorate config set group/web priority=3000 resource/web/site restart_threshold=1
     """
     from quorate.model.problems import Refused, error
     from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest

@@ -13,27 +13,28 @@ from quorate.cli.session import Session, changes, not_empty
 @click.argument("group", metavar="GROUP")
 @click.option("--node", required=True, callback=not_empty, metavar="NODE", help="Use the data on this node.")
 @click.option(
-    "--folder",
+    "--directory",
+    "folder",
     default="",
     callback=not_empty,
     metavar="PATH",
-    help="Use the data in this folder. Its path must be that of data_folder, followed by a dot and a word.",
+    help="Use the data in this directory. Its path must be that of data_folder, followed by a dot and a word.",
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @changes
 def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> None:
-    r"""Go on with the data on one node.
+    r"""Adopt the data on one node as the primary's.
 
     Use this after a restore with another tool, or after a major upgrade. The group must be stopped. When it starts
-    again, all other replicas get a new copy, also if they have newer data.
-    With --folder, the node keeps its present data in a folder whose name ends with `.replaced-` and a number.
+    again, all other replicas are rebuilt from a base backup, even if they have newer data. With --directory, the node
+    keeps its current data in a directory whose name ends with `.replaced-` and a number.
 
     The command always waits until the node has adopted the data, even without --wait. Only PostgreSQL can do this.
 
     \b
     Examples:
       quorate replica adopt db --node n1 --reason "restored with Barman"
-      quorate replica adopt db --node n1 --folder /var/lib/postgresql/quorate.new
+      quorate replica adopt db --node n1 --directory /var/lib/postgresql/quorate.new
     """
     from quorate.cli.database_jobs import NOT_ADOPTED, confirm_adoption, run_job
     from quorate.model.resources.database_jobs import DatabaseJobRequest

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.session import Session, changes, not_empty, print_problem, reads
+from quorate.cli.session import Session, changes, chosen_flag, not_empty, print_problem, reads, refuse_options
 from quorate.cli.terminal import print_page, say
 
 if TYPE_CHECKING:
@@ -25,73 +25,46 @@ def postgresql() -> None:
 
 @postgresql.command()
 @click.argument("group", metavar="GROUP")
-@click.option("--full", is_flag=True, help="Copy all files, and not only those that have changed.")
+@click.option("--full", is_flag=True, help="Take a full backup: copy all files, not only those that have changed.")
+@click.option("--list", "lists", is_flag=True, help="List the existing backups instead.")
+@click.option("--verify", is_flag=True, help="Verify the newest backup with a test restore instead.")
 @reads
-def backup(session: Session, group: str, full: bool) -> None:
-    r"""Make a backup now, and wait until it is complete.
+def backup(session: Session, group: str, full: bool, lists: bool, verify: bool) -> None:
+    r"""Take a backup now, list the backups, or verify one.
 
-    The backup goes on if you interrupt the command.
+    The command waits until the backup is complete. The backup continues if you interrupt the command.
+
+    With --verify, the primary's node restores the newest backup with all commits into a scratch directory. It starts
+    this copy without a network or archiving, reads all tables, and deletes it. The property `verify_schedule` does the
+    same on a schedule.
 
     \b
-    Example:
+    Examples:
       quorate postgresql backup db --full
-    """
-    from quorate.cli.database_jobs import owner_of, run_job
-    from quorate.model.resources.database_jobs import DatabaseJobRequest
-
-    request = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="backup", is_full=full)
-    job = run_job(session, owner_of(session, group), request)
-    if session.as_json:
-        return session.print_json(job)
-    say(f"{group}: backup {job.backups[-1].name} is complete")
-
-
-@postgresql.command()
-@click.argument("group", metavar="GROUP")
-@reads
-def backups(session: Session, group: str) -> None:
-    r"""List the backups of a database.
-
-    \b
-    Example:
-      quorate postgresql backups db
+      quorate postgresql backup --list db
+      quorate postgresql backup --verify db
     """
     from quorate.cli.database_jobs import owner_of, run_job
     from quorate.model.resources.database_jobs import DatabaseJobRequest
     from quorate.output.page import Page, Section, Table
 
-    request = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="list")
-    job = run_job(session, owner_of(session, group), request)
-    if session.as_json:
-        return session.print_json(job)
-    rows = tuple(
-        (one.name, one.kind, _time_text(one.ended_s), one.version, str(one.timeline), f"{one.size_bytes >> 20} MiB")
-        for one in job.backups
+    chosen_flag(lists=lists, verify=verify, full=full)
+    request = DatabaseJobRequest(
+        group=group, id=secrets.token_hex(4), action="list" if lists else "verify" if verify else "backup", is_full=full
     )
-    print_page(Page((Section(table=Table(("backup", "kind", "ended", "version", "timeline", "database"), rows)),)))
-
-
-@postgresql.command()
-@click.argument("group", metavar="GROUP")
-@reads
-def verify(session: Session, group: str) -> None:
-    r"""Prove that the newest backup can be restored.
-
-    The primary's node restores it with all commits into a scratch directory. It starts this copy without a network or
-    archiving, reads all tables, and deletes it. The property `verify_schedule` does the same on a schedule.
-
-    \b
-    Example:
-      quorate postgresql verify db
-    """
-    from quorate.cli.database_jobs import owner_of, run_job
-    from quorate.model.resources.database_jobs import DatabaseJobRequest
-
-    request = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="verify")
     job = run_job(session, owner_of(session, group), request)
     if session.as_json:
-        return session.print_json(job)
-    say(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
+        session.print_json(job)
+    elif lists:
+        rows = tuple(
+            (one.name, one.kind, _time_text(one.ended_s), one.version, str(one.timeline), f"{one.size_bytes >> 20} MiB")
+            for one in job.backups
+        )
+        print_page(Page((Section(table=Table(("backup", "kind", "ended", "version", "timeline", "database"), rows)),)))
+    elif verify:
+        say(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
+    else:
+        say(f"{group}: backup {job.backups[-1].name} is complete")
 
 
 @postgresql.command("take-repository")
@@ -192,7 +165,9 @@ def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> No
 @click.option(
     "--node", default="", callback=not_empty, metavar="NODE", help="Restore on this node. Default: the group's owner."
 )
-@click.option("--folder-only", is_flag=True, help="Only make the new folder. The database keeps its data.")
+@click.option(
+    "--directory-only", "folder_only", is_flag=True, help="Only create the new directory. The database keeps its data."
+)
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @changes
 def restore(
@@ -209,8 +184,9 @@ def restore(
 ) -> None:
     r"""Restore a database to a point in time.
 
-    One node restores into a new folder, while the database keeps running. Then the command asks you, stops the group,
-    and starts it with the restored data. This node keeps its present data, and all other replicas get a new copy.
+    One node restores into a new directory, while the database keeps running. Then the command asks you, stops the
+    group, and starts it with the restored data. This node keeps its current data, and all other replicas are rebuilt
+    from a base backup.
 
     Without a target, it restores all commits: a running primary first archives them. The command always waits, even
     without --wait.
@@ -228,7 +204,6 @@ def restore(
         run_job,
         use_restored,
     )
-    from quorate.cli.session import refuse_options
     from quorate.model.base import replace
     from quorate.model.problems import warning
     from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget

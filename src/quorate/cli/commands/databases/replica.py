@@ -1,4 +1,4 @@
-"""The commands `quorate replica`, which show the replicas of a database, restart them, and give them a new copy."""
+"""The commands `quorate replica`, which show the replicas of a database, restart them, and rebuild them."""
 
 from __future__ import annotations
 
@@ -38,11 +38,11 @@ def list_replicas(session: Session, name: str) -> None:
 @click.option("--node", default="", callback=not_empty, metavar="NODE", help="Restart only the replica on this node.")
 @changes
 def restart(session: Session, name: str, node: str) -> None:
-    r"""Restart the replicas one by one, then move the primary.
+    r"""Do a rolling restart of the replicas, then a switchover.
 
     Afterwards, all nodes use the settings that needed a restart, and a newly installed minor version. Writers are
-    interrupted only by the move. Without --node, the command always waits, and stops at the first step that fails.
-    --timeout is the limit for each step.
+    interrupted only by the switchover. Without --node, the command always waits, and stops at the first step that
+    fails. --timeout applies to each step.
 
     \b
     Example:
@@ -60,9 +60,9 @@ def restart(session: Session, name: str, node: str) -> None:
 @click.option("--node", required=True, callback=not_empty, metavar="NODE", help="The node whose data are replaced.")
 @changes
 def rebuild(session: Session, name: str, node: str) -> None:
-    r"""Replace the data of one replica by a new copy.
+    r"""Rebuild a replica with a base backup or full resync.
 
-    The old data on this node are deleted when the primary no longer relies on them. Until the copy is complete, the
+    The old data on this node are deleted when the primary no longer relies on them. Until the replica is in sync, the
     database cannot fail over to this node. With --wait, the command shows the progress.
 
     \b

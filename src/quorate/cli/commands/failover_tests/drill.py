@@ -12,7 +12,7 @@ from quorate.cli.session import Session, changes, reads
 
 @click.group()
 def drill() -> None:
-    """Cause failures on purpose, to see how the cluster handles them.
+    """Inject failures to see how the cluster handles them.
 
     A drill begins only if the whole cluster works, and if no group would stay offline. The groups concerned are
     interrupted for a moment.
@@ -23,7 +23,7 @@ def drill() -> None:
 @click.argument("node", metavar="NODE")
 @changes
 def drain(session: Session, node: str) -> None:
-    r"""Move all groups away from a node, as before a maintenance.
+    r"""Move all groups away from a node, as for maintenance.
 
     Afterwards, the node takes groups again.
 
@@ -59,7 +59,7 @@ def kill(session: Session, node: str) -> None:
 
     \b
     Example:
-      quorate drill kill node2 --preview
+      quorate drill kill node2 --dry-run
     """
     _start(session, "kill", node)
 
@@ -68,9 +68,9 @@ def kill(session: Session, node: str) -> None:
 @click.argument("node", metavar="NODE")
 @changes
 def isolate(session: Session, node: str) -> None:
-    r"""Let a node lose the other nodes for some seconds.
+    r"""Partition a node from the others for some seconds.
 
-    Its groups start on other nodes. The kernel of the node ends the isolation, whatever happens. Clients and you still
+    Its groups start on other nodes. The kernel of the node removes the partition in any case. Clients and you still
     reach the machine.
 
     \b
@@ -84,7 +84,7 @@ def isolate(session: Session, node: str) -> None:
 @click.argument("drill_id", metavar="ID")
 @changes
 def stop(session: Session, drill_id: str) -> None:
-    r"""Stop a drill that is under way, and undo it.
+    r"""Stop a running drill, and undo it.
 
     \b
     Example:

@@ -10,7 +10,7 @@ from typing import NoReturn, TypeVar
 
 import click
 
-from quorate.cli.session import print_problem
+from quorate.cli.session import print_problem, refuse_options, required
 from quorate.cli.terminal import say, say_json
 from quorate.lab.backends import ROLES
 from quorate.lab.cluster import Lab, clear
@@ -43,7 +43,7 @@ def lab() -> None:
     """Run a test cluster on this machine, and make its nodes fail.
 
     If root creates the lab, every node has its own Linux namespaces, two cluster networks (a and b) and a client
-    network. All files of the lab are in /var/tmp/quorate-lab/LAB, or in the folder that QUORATE_LAB names.
+    network. All files of the lab are in /var/tmp/quorate-lab/LAB, or in the directory that QUORATE_LAB names.
 
     NODE is the number or name of a node of the lab, such as 2 or node2.
     """
@@ -60,8 +60,8 @@ def lab() -> None:
     "--quorum",
     type=click.Choice(QUORUMS),
     default=None,
-    help="Also add a shared folder that has a vote (directory), or a light witness (share, only with two nodes). "
-    "Default: only the nodes vote.",
+    help="Also add a shared directory that has a vote (directory), or a light witness (share, only with two "
+    "nodes). Default: only the nodes vote.",
 )
 @click.option("--bare", is_flag=True, help="Create only the machines. You can then create a cluster on them by hand.")
 @click.option(
@@ -92,7 +92,7 @@ def lab() -> None:
     "--slow",
     type=click.IntRange(1, 100),
     metavar="FACTOR",
-    help="Emulate the virtual machines, and let their clocks run up to so many times more slowly. "
+    help="Emulate the virtual machines, and let their clocks run up to FACTOR times more slowly. "
     f"Default: use KVM if it works, and otherwise {USUAL_SLOW}. Implies --vm.",
 )
 @_name_option
@@ -176,7 +176,7 @@ def down(name: str) -> None:
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON, with every field.")
 @_name_option
 def status(name: str, as_json: bool) -> None:
-    r"""Show the nodes of a lab and the cut connections.
+    r"""Show the nodes of a lab and its network partitions.
 
     The output contains the addresses and processes of each node.
 
@@ -200,38 +200,33 @@ def status(name: str, as_json: bool) -> None:
         say(WEAK_ISOLATION)
 
 
-@lab.command("power-off")
+@lab.command()
+@click.argument("state", type=click.Choice(["off", "on"]))
 @click.argument("node")
+@click.option("--bare", is_flag=True, help="With `on`: start the machine, but not its cluster node.")
 @_name_option
-def power_off(name: str, node: str) -> None:
-    r"""Switch a node off, as if its power cable was pulled.
+def power(name: str, state: str, node: str, bare: bool) -> None:
+    r"""Cut the power of a node, or boot it again.
 
-    In a lab with namespaces, the node loses the data that it has not synced to its disk.
+    In a lab with namespaces, a node that is powered off loses the data that it has not synced to its disk.
 
     \b
-    Example:
-      quorate lab power-off 2
+    Examples:
+      quorate lab power off 2
+      quorate lab power on 2
     """
-    Lab.find(name).power_off(node)
-
-
-@lab.command("power-on")
-@click.argument("node")
-@click.option("--bare", is_flag=True, help="Start the machine, but not its node of the cluster.")
-@_name_option
-def power_on(name: str, node: str, bare: bool) -> None:
-    r"""Switch a node on again, as after a reboot.
-
-    \b
-    Example:
-      quorate lab power-on 2
-    """
-    Lab.find(name).power_on(node, None if bare else ("quorate",))
+    if state == "on":
+        Lab.find(name).power_on(node, None if bare else ("quorate",))
+    else:
+        refuse_options("with `off`", "bare")
+        Lab.find(name).power_off(node)
 
 
 @lab.command()
-@click.argument("one")
-@click.argument("other")
+@click.argument("one", required=False)
+@click.argument("other", required=False)
+@click.option("--all", "cuts_all", is_flag=True, help="Cut all connections, like a switch that reboots.")
+@click.option("--heal", is_flag=True, help="Restore all connections that were cut.")
 @click.option("--one-way", is_flag=True, help="Drop only packets from ONE to OTHER.")
 @click.option(
     "--network",
@@ -241,80 +236,65 @@ def power_on(name: str, node: str, bare: bool) -> None:
     help="Cut the connection on this network only. Repeat the option for more networks. Default: all networks.",
 )
 @_name_option
-def cut(name: str, one: str, other: str, one_way: bool, networks: tuple[str, ...]) -> None:
-    r"""Cut the connection between two nodes.
+def cut(
+    name: str, one: str | None, other: str | None, cuts_all: bool, heal: bool, one_way: bool, networks: tuple[str, ...]
+) -> None:
+    r"""Partition the network, or heal all partitions.
 
     All packets between ONE and OTHER are lost, without an error. OTHER is a node, `client` for the client machine, or
     `others` for all other machines. Only root can cut connections, in a lab that root has created.
 
     \b
-    Example:
+    Examples:
       quorate lab cut 1 2 --network a
+      quorate lab cut --all
+      quorate lab cut --heal
     """
-    Lab.find(name).cut(one, other, one_way=one_way, networks=networks)
-
-
-@lab.command()
-@click.option(
-    "--network",
-    "networks",
-    multiple=True,
-    type=_NETWORK,
-    help="Silence this network only. Repeat the option for more networks. Default: all networks.",
-)
-@_name_option
-def silence(name: str, networks: tuple[str, ...]) -> None:
-    r"""Cut all connections, like a switch that restarts.
-
-    All packets are lost until you run `quorate lab heal`. The command works only in a lab that root has created.
-
-    \b
-    Example:
-      quorate lab silence
-    """
-    Lab.find(name).silence(networks)
+    if heal:
+        refuse_options("with --heal", "one", "other", "cuts_all", "one_way", "networks")
+        Lab.find(name).heal()
+    elif cuts_all:
+        refuse_options("with --all", "one", "other", "one_way")
+        Lab.find(name).silence(networks)
+    else:
+        ends = required(one, "ONE"), required(other, "OTHER")
+        Lab.find(name).cut(*ends, one_way=one_way, networks=networks)
 
 
 @lab.command()
 @click.argument("node")
-@click.argument("what", type=click.Choice(["away", "back"]))
+@click.argument("disks", nargs=-1, metavar="[DISK]...")
+@click.argument("what", type=click.Choice(["fail", "repair", "away", "back"]))
 @_name_option
-def storage(name: str, node: str, what: str) -> None:
-    r"""Take the shared storage away from a node, or give it back.
+def disk(name: str, node: str, disks: tuple[str, ...], what: str) -> None:
+    r"""Inject a storage fault on a node, or repair it.
 
-    With `away`, the shared folder of the lab is no longer mounted on the node. With `back`, the shared folder is
-    mounted again. The command works only in a lab that root has created.
+    `fail` and `repair` apply to the data disks of a virtual machine: data1, data2 and so on. After `fail`, every read
+    and write returns an error, also after a reboot. After `repair`, the disk works again, with its data.
+
+    `away` unmounts the lab's shared directory on the node, and `back` mounts it again. Both need a lab that root has
+    created.
 
     \b
-    Example:
-      quorate lab storage 2 away
-    """
-    Lab.find(name).storage(node, present=what == "back")
-
-
-@lab.command()
-@click.argument("node")
-@click.argument("disk_name", metavar="DISK")
-@click.argument("what", type=click.Choice(["fail", "repair"]))
-@_name_option
-def disk(name: str, node: str, disk_name: str, what: str) -> None:
-    r"""Let a data disk of a virtual machine fail, or repair it.
-
-    After `fail`, every read and write ends with an error, also after a reboot. After `repair`, the disk works again,
-    with the data that it had. The data disks are called data1, data2 and so on.
-
-    \b
-    Example:
+    Examples:
       quorate lab disk 2 data1 fail
+      quorate lab disk 2 away
     """
     found = Lab.find(name)
-    found.virtual.set_failing(found.machine(node), disk_name, failing=what == "fail")
+    if what in {"away", "back"}:
+        refuse_options(f"with `{what}`", "disks")
+        found.storage(node, present=what == "back")
+        return
+    for one in required(disks or None, "DISK"):
+        found.virtual.set_failing(found.machine(node), one, failing=what == "fail")
 
 
 @lab.command()
 @click.argument("node")
 @click.argument("milliseconds", type=click.IntRange(0))
-@click.option("--loss", type=click.FloatRange(0, 100), default=0, metavar="PERCENT", help="Also lose so many packets.")
+@click.option(
+    "--loss", type=click.FloatRange(0, 100), default=0, metavar="PERCENT", help="Also drop this share of the packets."
+)
 @click.option(
     "--network",
     "networks",
@@ -324,7 +304,7 @@ def disk(name: str, node: str, disk_name: str, what: str) -> None:
 )
 @_name_option
 def delay(name: str, node: str, milliseconds: int, loss: float, networks: tuple[str, ...]) -> None:
-    r"""Delay or lose the packets that a virtual machine sends.
+    r"""Delay or drop the packets that a virtual machine sends.
 
     The delay lasts until the machine boots again, or until you set it to 0.
 
@@ -337,18 +317,6 @@ def delay(name: str, node: str, milliseconds: int, loss: float, networks: tuple[
 
 
 @lab.command()
-@_name_option
-def heal(name: str) -> None:
-    r"""Restore all connections that were cut.
-
-    \b
-    Example:
-      quorate lab heal
-    """
-    Lab.find(name).heal()
-
-
-@lab.command()
 @click.argument("node")
 @click.option(
     "--process",
@@ -356,31 +324,23 @@ def heal(name: str) -> None:
     type=click.Choice(ROLES),
     help="Freeze only this process of the node. The networks of the node stay connected.",
 )
+@click.option("--off", is_flag=True, help="Let the frozen node run again.")
 @_name_option
-def freeze(name: str, node: str, role: str | None) -> None:
+def freeze(name: str, node: str, role: str | None, off: bool) -> None:
     r"""Freeze a node, like a paused virtual machine.
 
-    All processes of the node stop running, and its networks are disconnected. `quorate lab unfreeze` lets the node run
-    again.
+    All processes of the node stop running, and its networks are disconnected.
 
     \b
-    Example:
+    Examples:
       quorate lab freeze 2
+      quorate lab freeze --off 2
     """
-    Lab.find(name).freeze(node, role)
-
-
-@lab.command()
-@click.argument("node")
-@_name_option
-def unfreeze(name: str, node: str) -> None:
-    r"""Let a frozen node run again.
-
-    \b
-    Example:
-      quorate lab unfreeze 2
-    """
-    Lab.find(name).unfreeze(node)
+    if off:
+        refuse_options("with --off", "role")
+        Lab.find(name).unfreeze(node)
+    else:
+        Lab.find(name).freeze(node, role)
 
 
 @lab.command()
@@ -393,11 +353,11 @@ def kill(name: str, node: str, roles: tuple[str, ...]) -> None:
     \b
     The processes are:
       sentinel  Sends heartbeats, and controls the other processes.
-      service   Coordinates the cluster, and answers commands.
+      service   The daemon: coordinates the cluster, and serves the API.
       host      Runs the resources.
-      etcd      Has the node's copy of the cluster database.
+      etcd      The node's member of the cluster database.
       storage   Controls the quorum storage.
-      quorum    Has the copy of the database on the quorum storage.
+      quorum    The etcd member on the quorum storage.
       all       All processes of the node.
 
     Several processes are killed at the same time.
@@ -416,8 +376,8 @@ def kill(name: str, node: str, roles: tuple[str, ...]) -> None:
 def execute(name: str, node: str, words: tuple[str, ...]) -> None:
     r"""Run a command on a node.
 
-    NODE can also be `client`, which is a machine on the client network. `quorate lab exec` ends with the exit status of
-    this command.
+    NODE can also be `client`, which is a machine on the client network. `quorate lab exec` exits with the exit status
+    of this command.
 
     \b
     Example:

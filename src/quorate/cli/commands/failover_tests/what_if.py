@@ -1,105 +1,42 @@
-"""The commands `quorate what-if` and `quorate forecast`, which show what would happen."""
+"""The command `quorate what-if`, which predicts the effects of failures."""
 
 from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, not_empty, reads
+from quorate.cli.completion import ObjectName
+from quorate.cli.session import Session, chosen_flag, reads, refuse_options, required
 
 
-@click.group("what-if")
-def what_if() -> None:
-    """Show what would happen if nodes failed or were drained.
-
-    The commands change nothing.
-    """
-
-
-@what_if.command("node-loss")
-@click.argument("nodes", nargs=-1, required=True, metavar="NODE...")
+@click.command("what-if")
+@click.argument("names", nargs=-1, metavar="[NAME]...", type=ObjectName("nodes"))
+@click.option("--node-loss", is_flag=True, help="Assume that the named nodes fail at the same time.")
+@click.option("--site-loss", is_flag=True, help="Assume that all nodes of the named site fail.")
+@click.option("--domain-loss", is_flag=True, help="Assume that all nodes of the named rack, chassis or site fail.")
+@click.option("--quorum-loss", is_flag=True, help="Assume that the quorum storage or witness fails.")
 @reads
-def node_loss(session: Session, nodes: tuple[str, ...]) -> None:
-    r"""Show what would happen if nodes failed now.
+def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None:
+    r"""Show what would happen after a failure.
 
-    If you give several nodes, the answer assumes that they fail at the same time. The command changes nothing.
+    Without options, the output covers each single failure: of a node, site, rack or chassis, and of the quorum storage
+    or witness. The command changes nothing. To see the effects of a command, add --dry-run to it.
 
     \b
-    Example:
-      quorate what-if node-loss node1 node2
+    Examples:
+      quorate what-if
+      quorate what-if --node-loss node1 node2
+      quorate what-if --site-loss berlin
     """
-    show_loss(session, "node-loss", ",".join(nodes))
+    from quorate.client.connection import FORECAST_LIMIT_S
+    from quorate.schema.previews import Forecast
 
-
-@what_if.command("quorum-loss")
-@reads
-def quorum_loss(session: Session) -> None:
-    r"""Show what would happen without the quorum storage or witness.
-
-    The answer assumes that the quorum storage or witness fails now. The command changes nothing.
-
-    \b
-    Example:
-      quorate what-if quorum-loss
-    """
-    show_loss(session, "quorum-loss")
-
-
-@what_if.command("site-loss")
-@click.argument("site", metavar="SITE")
-@reads
-def site_loss(session: Session, site: str) -> None:
-    r"""Show what would happen if all nodes of a site failed now.
-
-    The command changes nothing. `quorate node set NODE site=NAME` sets the site of a node.
-
-    \b
-    Example:
-      quorate what-if site-loss berlin
-    """
-    show_loss(session, "site-loss", site)
-
-
-@what_if.command("domain-loss")
-@click.argument("name", metavar="NAME")
-@reads
-def domain_loss(session: Session, name: str) -> None:
-    r"""Show what would happen without a rack or chassis.
-
-    The answer assumes that all its nodes fail now. NAME can also be a site. The command changes nothing.
-    `quorate fault-domain list` shows the names.
-
-    \b
-    Example:
-      quorate what-if domain-loss rack4
-    """
-    show_loss(session, "domain-loss", name)
-
-
-@what_if.command()
-@click.argument("node", metavar="NODE")
-@click.option(
-    "--to",
-    "target",
-    default="",
-    callback=not_empty,
-    metavar="NODE",
-    help="Assume that all groups move to this node. By default, the cluster chooses the best node for each group.",
-)
-@reads
-def drain(session: Session, node: str, target: str) -> None:
-    r"""Show what would happen if you drained a node now.
-
-    The command changes nothing. `quorate node drain` drains the node.
-
-    \b
-    Example:
-      quorate what-if drain node1
-    """
-    from quorate.schema.nodes import DrainRequest
-
-    session.finish(
-        session.change("POST", "nodes", node, "drain", body=DrainRequest(target=target), preview=True), "drained"
-    )
+    loss = chosen_flag(**losses).replace("_", "-")
+    if loss not in {"", "quorum-loss"}:
+        return show_loss(session, loss, ",".join(required(names or None, "NAME")))
+    refuse_options("without --node-loss, --site-loss or --domain-loss", "names")
+    if loss:
+        return show_loss(session, loss)
+    session.show(session.cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_LIMIT_S))
 
 
 def show_loss(session: Session, *path: str) -> None:
@@ -108,21 +45,3 @@ def show_loss(session: Session, *path: str) -> None:
     from quorate.schema.previews import Preview
 
     session.show(session.cluster.fetch(Preview, "what-if", *path, answer_limit_s=FORECAST_LIMIT_S))
-
-
-@click.command()
-@reads
-def forecast(session: Session) -> None:
-    r"""Show what would happen after each possible failure.
-
-    The answer covers the failure of each node, of each site, rack and chassis, and of the quorum storage or witness.
-    The command changes nothing.
-
-    \b
-    Example:
-      quorate forecast
-    """
-    from quorate.client.connection import FORECAST_LIMIT_S
-    from quorate.schema.previews import Forecast
-
-    session.show(session.cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_LIMIT_S))

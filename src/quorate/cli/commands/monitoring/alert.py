@@ -1,4 +1,4 @@
-"""The commands `quorate alert`, for messages about problems and those who get them."""
+"""The commands `quorate alert`, for alerts and their receivers."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from quorate.cli.amounts import Amount
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.noun import Noun
 from quorate.cli.secret_files import secret_file_option, secrets_in
-from quorate.cli.session import Session, changes, not_empty, reads
+from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
 
 
 @click.group(cls=Noun)
 def alert() -> None:
-    """Choose who is told about problems, and how.
+    """Configure who is notified of problems, and how.
 
-    The cluster sends a message when a problem begins, when it ends, and after each failure that moved groups.
+    The cluster sends an alert when a problem begins, when it is resolved, and after each failure that moved groups.
     """
 
 
@@ -31,15 +31,15 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
             "alive_every_s",
             metavar="TIME",
             type=Amount("s"),
-            help="Send no alerts to this webhook, but a heartbeat at this interval while the cluster works. An outside "
-            "monitor then notices if all nodes are down. At least 10s; 0 turns it off.",
+            help="Send no alerts to this webhook, but a heartbeat at this interval while the cluster works. An "
+            "external monitor then notices if all nodes are down. At least 10s; 0 turns it off.",
         ),
         click.option(
             "--user",
             callback=not_empty,
             metavar="USER",
-            help="User at the mail server (its password: --secret-file password=FILE), or user of the operating system "
-            "who runs the command.",
+            help="User at the mail server (its password: --secret-file password=FILE), or system user that runs the "
+            "command.",
         ),
         click.option("--sender", callback=not_empty, metavar="ADDRESS", help="Mail address of the sender."),
         click.option(
@@ -84,7 +84,7 @@ def _text(value: str | None) -> str | None:
     "--webhook",
     callback=not_empty,
     metavar="URL",
-    help="Call this address by HTTP. If the address is a secret, write `-`, and give it with --secret-file url=FILE.",
+    help="POST alerts to this URL. If the URL is a secret, write `-`, and pass it with --secret-file url=FILE.",
 )
 @click.option(
     "--command",
@@ -108,9 +108,9 @@ def create(
     alive_every_s: int | None,
     secrets: tuple[str, ...],
 ) -> None:
-    r"""Create a receiver of alerts.
+    r"""Create an alert receiver.
 
-    Give --mail, --webhook or --command. Webhooks and commands get the alert as JSON.
+    Specify --mail, --webhook or --command. Webhooks and commands get the alert as JSON.
 
     \b
     Examples:
@@ -145,14 +145,14 @@ def create(
 @alert.command("set")
 @click.argument("name", metavar="RECEIVER")
 @click.option(
-    "--way", type=click.Choice(["mail", "webhook", "command"]), help="New way of the messages. Also needs --target."
+    "--mode", "way", type=click.Choice(["mail", "webhook", "command"]), help="New delivery mode. Also needs --target."
 )
 @click.option(
     "--target",
     callback=not_empty,
     metavar="TARGET",
-    help="New mail address, address of the webhook, or program. If the address is a secret, write `-`, and give it "
-    "with --secret-file url=FILE.",
+    help="New mail address, webhook URL or program. If the URL is a secret, write `-`, and pass it with "
+    "--secret-file url=FILE.",
 )
 @_settings
 @changes
@@ -169,7 +169,7 @@ def change(
     alive_every_s: int | None,
     secrets: tuple[str, ...],
 ) -> None:
-    r"""Change a receiver of alerts.
+    r"""Change an alert receiver.
 
     `--kind all` sends all kinds of alerts again. A secret stays as it is until --secret-file replaces it.
 
@@ -198,7 +198,7 @@ def change(
 @click.argument("name", metavar="RECEIVER")
 @changes
 def delete(session: Session, name: str) -> None:
-    r"""Delete a receiver of alerts.
+    r"""Delete an alert receiver.
 
     \b
     Example:
@@ -208,57 +208,38 @@ def delete(session: Session, name: str) -> None:
 
 
 @alert.command("list")
+@click.argument("name", metavar="[RECEIVER]", required=False)
+@click.option("--history", is_flag=True, help="List the last 100 alerts instead, and who was notified.")
 @reads
-def list_receivers(session: Session) -> None:
-    r"""List the receivers of alerts.
+def list_receivers(session: Session, name: str | None, history: bool) -> None:
+    r"""List the alert receivers, or the alerts that were sent.
+
+    With RECEIVER, show its details. Passwords and other secrets are not shown.
 
     \b
-    Example:
+    Examples:
       quorate alert list
+      quorate alert list ops
+      quorate alert list --history
     """
-    from quorate.schema.alerts import AlertReceiverList
+    from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView
 
-    session.show(session.fetch(AlertReceiverList, "alert-receivers"))
-
-
-@alert.command()
-@click.argument("name", metavar="RECEIVER")
-@reads
-def show(session: Session, name: str) -> None:
-    r"""Show one receiver of alerts. Passwords and other secrets are not shown.
-
-    \b
-    Example:
-      quorate alert show ops
-    """
-    from quorate.schema.alerts import AlertReceiverView
-
-    session.show(session.fetch(AlertReceiverView, "alert-receivers", name))
-
-
-@alert.command()
-@reads
-def history(session: Session) -> None:
-    r"""List the last alerts, newest first, and who was told.
-
-    The cluster keeps the last 100 alerts.
-
-    \b
-    Example:
-      quorate alert history
-    """
-    from quorate.schema.alerts import AlertList
-
-    session.show(session.fetch(AlertList, "alerts"))
+    if history:
+        refuse_options("with --history", "name")
+        session.show(session.fetch(AlertList, "alerts"))
+    elif name is None:
+        session.show(session.fetch(AlertReceiverList, "alert-receivers"))
+    else:
+        session.show(session.fetch(AlertReceiverView, "alert-receivers", name))
 
 
 @alert.command("test")
 @click.argument("name", metavar="RECEIVER")
 @reads
 def check(session: Session, name: str) -> None:
-    r"""Send a test message.
+    r"""Send a test alert.
 
-    The node to which this command connects sends the message. Run the command on every node, because each node may have
+    The node to which this command connects sends the alert. Run the command on every node, because each node may have
     to send alerts. The exit status is 1 if the receiver cannot be reached.
 
     \b

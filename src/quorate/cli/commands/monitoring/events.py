@@ -1,44 +1,64 @@
-"""The command `quorate events`, which prints events as they happen."""
+"""The command `quorate events`, which prints recent events or follows new ones."""
 
 from __future__ import annotations
 
+import contextlib
+from typing import Final
+
 import click
 
-from quorate.cli.session import Session, not_empty, reads
+from quorate.cli.session import Session, not_empty, reads, refuse_options
 from quorate.cli.terminal import say, say_json
+
+RECENT: Final = 30
+IDLE_S: Final = 1.0
+"""The daemon sends past events immediately, so none is left after this pause."""
 
 
 @click.command()
+@click.option("-f", "--follow", is_flag=True, help="Print new events as they happen. Reconnect if necessary.")
 @click.option(
-    "--follow", is_flag=True, help="If the connection is lost, connect again, and continue after the last event."
+    "-n",
+    "--limit",
+    type=click.IntRange(1, 1000),
+    metavar="N",
+    help=f"Begin with the last N events. Default: {RECENT}, and none with --follow.",
 )
 @click.option(
-    "--after",
-    default="",
-    callback=not_empty,
-    metavar="ID",
-    help="Begin with the first event after the event with this ID. `--json` shows the IDs. Default: only new events.",
+    "--after", default="", callback=not_empty, metavar="ID", help="Begin after this event. `--json` shows the IDs."
 )
 @reads
-def events(session: Session, follow: bool, after: str) -> None:
-    r"""Print events of the cluster as they happen.
+def events(session: Session, follow: bool, limit: int | None, after: str) -> None:
+    r"""Print the recent events of the cluster, or follow them.
 
-    Press Ctrl+C to end the command. With --json, each event is one line. Without --follow, the command also ends if the
-    connection is lost.
+    A node keeps events in memory, so it has none from before the start of its daemon. For older ones, see `quorate
+    incident list` and `quorate history list`. Times are in UTC. With --json, each event is one line.
 
     \b
-    Example:
+    Examples:
+      quorate events
       quorate events --follow
     """
     from quorate.model.base import with_all_fields
     from quorate.output.views import event_lines
 
-    new_events = session.cluster.watch(after=after, reconnects=follow)
-    if not after:
-        next(new_events, None)  # says only that the watch has begun
-    for event in new_events:
+    if after:
+        refuse_options("with --after", "limit")
+    with contextlib.closing(session.cluster.watch(reconnects=follow)) as stream:
+        newest = next((one.id for one in stream), "")  # a new stream begins with its position: RUN-NUMBER
+    if newest and not after:
+        run, _, number = newest.rpartition("-")
+        after = f"{run}-{max(int(number) - (limit or (0 if follow else RECENT)), 0)}"
+    if after == newest and not follow:
+        return
+    day = ""
+    for event in session.cluster.watch(after=after, idle_s=None if follow else IDLE_S, reconnects=follow):
         if session.as_json:
             say_json(with_all_fields(event))
         else:
+            if not follow and event.at[:10] not in {day, ""}:
+                say(day := event.at[:10])
             for line in event_lines(event):
                 say(line)
+        if event.id == newest and not follow:
+            return

@@ -1,66 +1,54 @@
-"""The commands `quorate explain`, which show why an object is in its state and what would help."""
+"""The command `quorate explain`, which shows why an object is in its state and what would help."""
 
 from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, reads
+from quorate.cli.completion import ObjectName
+from quorate.cli.session import Session, reads, required
 
 
-@click.group()
-def explain() -> None:
-    """Explain the state of a group, node or resource.
-
-    The explanation also names commands that would help.
-    """
-
-
-@explain.command()
-@click.argument("name", metavar="GROUP")
+@click.command()
+@click.argument("kind", metavar="[group|node|resource]", type=ObjectName("groups"), required=False)
+@click.argument("name", metavar="NAME", type=ObjectName(), required=False)
 @reads
-def group(session: Session, name: str) -> None:
-    r"""Explain where a group runs, or why it does not run.
+def explain(session: Session, kind: str | None, name: str | None) -> None:
+    r"""Explain the state of a group, node or resource.
 
-    The answer also says why other nodes do not run the group.
+    For a group, the output says where it runs, and why other nodes do not run it. For a node, it says which groups the
+    node can run, and the progress of a drain. For a resource, it says what the resource waits for, and what happens if
+    it fails. It also names commands that would help.
+
+    With only NAME, the command looks for a group, then for a node, and then for a resource.
 
     \b
-    Example:
-      quorate explain group web
-    """
-    from quorate.schema.explanations import GroupExplanation
-
-    session.show(session.fetch(GroupExplanation, "groups", name, "explanation"))
-
-
-@explain.command()
-@click.argument("name", metavar="NODE")
-@reads
-def node(session: Session, name: str) -> None:
-    r"""Explain the state of a node.
-
-    The answer also says which groups the node runs, which groups it cannot run, and how far a drain is.
-
-    \b
-    Example:
+    Examples:
+      quorate explain web
+      quorate explain web/server
       quorate explain node node1
     """
-    from quorate.schema.explanations import NodeExplanation
+    from quorate.model.base import Value, replace
+    from quorate.model.problems import Refused, error, quoted
+    from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
-    session.show(session.fetch(NodeExplanation, "nodes", name, "explanation"))
-
-
-@explain.command()
-@click.argument("name", metavar="RESOURCE")
-@reads
-def resource(session: Session, name: str) -> None:
-    r"""Explain the state of a resource.
-
-    The answer also says what the resource waits for, and what happens if it fails.
-
-    \b
-    Example:
-      quorate explain resource site
-    """
-    from quorate.schema.explanations import ResourceExplanation
-
-    session.show(session.fetch(ResourceExplanation, "resources", name, "explanation"))
+    views: dict[str, type[Value]] = {
+        "group": GroupExplanation,
+        "node": NodeExplanation,
+        "resource": ResourceExplanation,
+    }
+    if name is None:
+        name = required(kind, "NAME")
+        kind = "resource" if "/" in name else None
+    if kind is not None:
+        kind = click.Choice(tuple(views)).convert(kind, None, click.get_current_context())
+        return session.show(session.fetch(views[kind], f"{kind}s", name, "explanation"))
+    remedies = list[str]()
+    for tried, view in views.items():
+        try:
+            return session.show(session.fetch(view, f"{tried}s", name, "explanation"))
+        except Refused as refused:
+            if refused.problems[0].code != "name_unknown":
+                raise
+            remedies.append(refused.problems[0].remedy)
+    unknown = error("name_unknown", kind="group, node or resource", name=quoted(name), known="")
+    raise Refused([replace(unknown, remedy=remedies[0])])

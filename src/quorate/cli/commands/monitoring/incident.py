@@ -41,7 +41,7 @@ def list_incidents(session: Session, group: str, limit: int | None) -> None:
 def show(session: Session, incident_id: str) -> None:
     r"""Explain a past failure that moved groups.
 
-    The answer shows the cause, the result for every group, how long each step took, and the notes. Without ID, the
+    The output shows the cause, the result for every group, how long each step took, and the notes. Without ID, the
     newest incident is shown. `quorate incident list` lists the IDs.
 
     \b

@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import time
 from datetime import UTC, datetime
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.cli.session import SERVICE_RESTART_S, Session, print_problem, reads
+from quorate.cli.completion import ObjectName
+from quorate.cli.session import SERVICE_RESTART_S, Session, print_problem, reads, refuse_options
 from quorate.cli.terminal import say, say_json
+
+if TYPE_CHECKING:
+    from quorate.schema.support import ResourceLog
 
 FOLLOW_INTERVAL_S: Final = 1.0
 MOST_LINES: Final = 1000
 
 
 @click.command()
-@click.argument("name", metavar="RESOURCE")
+@click.argument("name", metavar="GROUP|RESOURCE", type=ObjectName("resources"))
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines, also after a failover.")
 @click.option(
     "-n",
@@ -26,23 +30,38 @@ MOST_LINES: Final = 1000
     metavar="N",
     help="Show the last N lines. Default: 30.",
 )
+@click.option("--runs", is_flag=True, help="List the last runs of a scheduled job instead, newest first.")
 @reads
-def logs(session: Session, name: str, follow: bool, limit: int) -> None:
-    r"""Show the log of a resource, from all nodes.
+def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> None:
+    r"""Show the logs of a service or resource, from all nodes.
 
-    The log has what its programs print, the journal of its systemd unit, and why it failed. Times are in UTC.
+    A resource's log has the output of its programs, the journal of its systemd unit, and why it failed. For a group,
+    the logs of all its resources are merged. GROUP@NODE/RESOURCE selects one instance of a cloned group. Times are in
+    UTC.
 
     \b
     Examples:
-      quorate logs web/server
+      quorate logs web
       quorate logs web/server --follow
+      quorate logs --runs nightly-backup
     """
     from quorate.model.base import with_all_fields
-    from quorate.model.problems import warning
-    from quorate.schema.support import ResourceLog
+    from quorate.model.problems import Refused, warning
+    from quorate.schema.objects import GroupView
+    from quorate.schema.resources import JobRunList
 
+    if runs:
+        refuse_options("with --runs", "follow", "limit")
+        return session.show(session.fetch(JobRunList, "resources", name, "runs"))
     session.patience_s = SERVICE_RESTART_S if follow else 0.0
-    found = session.fetch(ResourceLog, "resources", name, "log", query={"limit": str(limit)})
+    cursors = {name: ""}
+    try:
+        found = _read(session, cursors, limit)
+    except Refused as refused:
+        if refused.problems[0].code != "name_of_a_group":
+            raise
+        cursors = {one.full_name: "" for one in session.fetch(GroupView, "groups", name).resources}
+        found = _read(session, cursors, limit)
     if session.as_json and not follow:
         return session.print_json(found)
     if found.silent:
@@ -60,5 +79,21 @@ def logs(session: Session, name: str, follow: bool, limit: int) -> None:
         if not follow:
             return None
         time.sleep(FOLLOW_INTERVAL_S)
-        query = {"limit": str(MOST_LINES), "after": found.after}
+        found = _read(session, cursors, MOST_LINES)
+
+
+def _read(session: Session, cursors: dict[str, str], limit: int) -> ResourceLog:
+    """Return the merged new lines of the resources in `cursors`, and advance the cursor of each."""
+    from quorate.model.base import replace
+    from quorate.schema.support import LogLine, ResourceLog
+
+    lines, silent = list[LogLine](), set[str]()
+    for name, after in cursors.items():
+        query = {"limit": str(limit), **({"after": after} if after else {})}
         found = session.fetch(ResourceLog, "resources", name, "log", query=query)
+        cursors[name] = found.after
+        if len(cursors) == 1:
+            return found
+        lines += (replace(line, text=f"{name.rpartition('/')[2]}: {line.text}") for line in found.lines)
+        silent.update(found.silent)
+    return ResourceLog(lines=tuple(sorted(lines, key=lambda line: line.at_us)[-limit:]), silent=tuple(sorted(silent)))

@@ -6,7 +6,7 @@ import sys
 
 import click
 
-from quorate.cli.session import Session, reads
+from quorate.cli.session import Session, reads, refuse_options
 from quorate.cli.terminal import say
 
 
@@ -17,8 +17,9 @@ from quorate.cli.terminal import say
     help="For monitoring: print one line, and exit with 0 (OK), 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN), as a "
     "plugin of Nagios does.",
 )
+@click.option("-v", "--verbose", is_flag=True, help="Also show the epoch, the revision and the network metrics.")
 @reads
-def status(session: Session, check: bool) -> None:
+def status(session: Session, check: bool, verbose: bool) -> None:
     r"""Show the problems, nodes and groups of the cluster.
 
     \b
@@ -30,7 +31,10 @@ def status(session: Session, check: bool) -> None:
 
     session.warns_if_outdated = False  # the status lists this problem itself
     if not check:
-        return session.show(session.fetch(ClusterStatus, "cluster"))
+        from quorate.output.views import status_page
+
+        return session.show(session.fetch(ClusterStatus, "cluster"), lambda found: status_page(found, verbose=verbose))
+    refuse_options("with --check", "verbose")
     code, summary = _health(session)
     word = ("OK", "WARNING", "CRITICAL", "UNKNOWN")[code]
     if session.as_json:

@@ -1,4 +1,4 @@
-"""The command `quorate top`, which shows the cluster in the terminal until somebody ends it."""
+"""The command `quorate top`, which shows the cluster in the terminal until the user quits."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from quorate.cli.terminal import keep_columns
 @click.command()
 @shows_live
 def top(session: Session) -> None:
-    r"""Show the cluster live in this terminal, and change it.
+    r"""Monitor and manage the cluster in this terminal.
 
     The first lines say if everything is served, what is at risk, and what changed last. Press `a` to see what can be
     done with the selected node or group. Each change shows its consequences first. Press `?` for all keys, and `q` to
-    end.
+    quit.
 
     \b
     Example:

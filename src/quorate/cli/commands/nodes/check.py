@@ -1,4 +1,4 @@
-"""The commands `quorate check`, for what every node tests about itself."""
+"""The commands `quorate node check`, for the health checks of nodes."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from quorate.cli.session import Session, changes, not_empty, reads
 
 @click.group(cls=Noun)
 def check() -> None:
-    """Move groups away from nodes that have lost their gateway, a link or their free space.
+    """Move groups off nodes that fail a health check.
 
-    Every node runs every check. A group with the check in needs_checks leaves a node on which it fails, if another node
-    passes it. A check never stops a group.
+    Every node runs every check, such as a ping of its gateway. A group with the check in needs_checks leaves a node on
+    which it fails, if another node passes it. A check never stops a group.
     """
 
 
@@ -27,21 +27,24 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
         (
             "--recovery",
             "recovery_ms",
-        ): "Time without a failure after which a failed check has passed again. Default: 1min.",
-        ("--time-limit", "timeout_ms"): "Time limit of one try. Default: 2s.",
-        ("--interval", "interval_ms"): "Time from one try to the next. Default: 2s.",
+        ): "Time without a failure after which a failed check passes again. Default: 1min.",
+        ("--check-timeout", "timeout_ms"): "Timeout of one attempt. Default: 2s.",
+        ("--interval", "interval_ms"): "Interval between attempts. Default: 2s.",
     }
     for option in (
-        click.option("--description", metavar="TEXT", help="A comment about the check."),
+        click.option("--description", metavar="TEXT", help="Set a description."),
         click.option(
-            "--failures", type=int, metavar="N", help="Failed tries in a row that fail the check. Default: 3."
+            "--failures",
+            type=int,
+            metavar="N",
+            help="Consecutive failed attempts after which the check fails. Default: 3.",
         ),
         *(click.option(*n, metavar="TIME", type=Amount("ms"), help=h) for n, h in times.items()),
         click.option(
             "--user",
             callback=not_empty,
             metavar="USER",
-            help="User of the operating system who runs the commands of the check.",
+            help="System user that runs the commands of the check.",
         ),
     ):
         function = option(function)
@@ -58,17 +61,17 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
 
     \b
     Targets:
-      ping://ADDRESS          the address answers
+      ping://ADDRESS          the address responds
       link:INTERFACE          the interface has a link
-      free:/PATH:10%          so much space is free; or a size, such as 5GiB
+      free:/PATH:10%          this much space is free; or a size, such as 5GiB
       tcp://ADDRESS:PORT      a connection is accepted
       http://ADDRESS/PATH     the status is below 400; also https
-      command:/PATH WORDS     the exit status is 0; needs --user
+      command:/PATH ARGS      the exit status is 0; needs --user
 
     \b
     Examples:
-      quorate check create gateway ping://192.0.2.1 ping://192.0.2.2
-      quorate check create storage command:/usr/local/bin/san-ok --user nobody
+      quorate node check create gateway ping://192.0.2.1 ping://192.0.2.2
+      quorate node check create storage command:/usr/local/bin/san-ok --user nobody
     """
     from quorate.schema.checks import NewCheck
 
@@ -94,7 +97,7 @@ def change(session: Session, /, name: str, targets: tuple[str, ...], **settings:
 
     \b
     Example:
-      quorate check set gateway --interval 1s --failures 5
+      quorate node check set gateway --interval 1s --failures 5
     """
     from quorate.schema.checks import CheckChange
 
@@ -110,35 +113,24 @@ def delete(session: Session, name: str) -> None:
 
     \b
     Example:
-      quorate check delete gateway
+      quorate node check delete gateway
     """
     session.finish(session.change("DELETE", "checks", name), "deleted")
 
 
 @check.command("list")
+@click.argument("name", metavar="[CHECK]", required=False)
 @reads
-def list_checks(session: Session) -> None:
+def list_checks(session: Session, name: str | None) -> None:
     r"""List the checks, and the nodes on which they pass or fail.
 
-    \b
-    Example:
-      quorate check list
-    """
-    from quorate.schema.checks import CheckList
-
-    session.show(session.fetch(CheckList, "checks"))
-
-
-@check.command()
-@click.argument("name", metavar="CHECK")
-@reads
-def show(session: Session, name: str) -> None:
-    r"""Show the settings of a check, and the result of each node.
+    With CHECK, show its settings and the result on each node.
 
     \b
-    Example:
-      quorate check show gateway
+    Examples:
+      quorate node check list
+      quorate node check list gateway
     """
-    from quorate.schema.checks import CheckView
+    from quorate.schema.checks import CheckList, CheckView
 
-    session.show(session.fetch(CheckView, "checks", name))
+    session.show(session.fetch(CheckList, "checks") if name is None else session.fetch(CheckView, "checks", name))

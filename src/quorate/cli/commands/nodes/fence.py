@@ -16,41 +16,30 @@ from quorate.cli.session import Session, changes, not_empty, parse_pairs, reads
 
 @click.group(cls=Noun)
 def fence() -> None:
-    """Set up and test the devices that switch silent nodes off.
+    """Set up and test fence devices (STONITH).
 
-    With a fence device, the groups of a silent node can start on other nodes sooner.
+    With a fence device, the groups of an unreachable node can start on other nodes sooner.
     """
 
 
 @fence.command("list")
+@click.argument("name", metavar="[DEVICE]", required=False)
 @reads
-def list_devices(session: Session) -> None:
-    r"""List all fence devices, and the nodes without a fence device.
+def list_devices(session: Session, name: str | None) -> None:
+    r"""List the fence devices, and the nodes that have none.
+
+    With DEVICE, show its details and when the cluster last used it. Secrets are not shown.
 
     \b
-    Example:
+    Examples:
       quorate fence list
+      quorate fence list ipmi-node2
     """
-    from quorate.schema.fencing import FenceDeviceList
+    from quorate.schema.fencing import FenceDeviceList, FenceDeviceView
 
-    session.show(session.fetch(FenceDeviceList, "fence"))
-
-
-@fence.command()
-@click.argument("name", metavar="DEVICE")
-@reads
-def show(session: Session, name: str) -> None:
-    r"""Show one fence device, and when the cluster used it last.
-
-    Passwords and other secrets are not shown.
-
-    \b
-    Example:
-      quorate fence show ipmi-node2
-    """
-    from quorate.schema.fencing import FenceDeviceView
-
-    session.show(session.fetch(FenceDeviceView, "fence", name))
+    session.show(
+        session.fetch(FenceDeviceList, "fence") if name is None else session.fetch(FenceDeviceView, "fence", name)
+    )
 
 
 @fence.command()
@@ -66,8 +55,8 @@ def show(session: Session, name: str) -> None:
     "plugs",
     multiple=True,
     metavar="NODE=PLUG",
-    help="Node that the device can switch off, and the name or number of this node at the device (its plug). Repeat "
-    "the option for more nodes.",
+    help="Node that the device can fence, and the name or number of this node at the device (its plug). Repeat the "
+    "option for more nodes.",
 )
 @click.option(
     "--set",
@@ -82,7 +71,7 @@ def show(session: Session, name: str) -> None:
     type=click.Choice(["off", "reboot"]),
     default="off",
     show_default=True,
-    help="What the device does with a silent node: switch it off (off), or restart it (reboot).",
+    help="What the device does with an unreachable node: power it off, or reboot it.",
 )
 @click.option(
     "--level",
@@ -97,15 +86,14 @@ def show(session: Session, name: str) -> None:
     "delay_ms",
     type=Amount("ms"),
     default=0,
-    help="Wait this long before this device switches a failed node off. If the node returns in this time, it is not "
-    "switched off.",
+    help="Wait this long before this device fences a failed node. If the node returns in this time, it is not fenced.",
 )
 @click.option(
     "--retries",
     default=1,
     show_default=True,
     metavar="N",
-    help="If a call of the fence agent fails, repeat it at most N times.",
+    help="If a call of the fence agent fails, retry it at most N times.",
 )
 @click.option(
     "--call-timeout",
@@ -113,7 +101,7 @@ def show(session: Session, name: str) -> None:
     type=Amount("s"),
     default="30s",
     show_default=True,
-    help="Stop the fence agent after this time, and count the call as failed.",
+    help="Timeout of one call of the fence agent.",
 )
 @changes
 def create(
@@ -131,8 +119,8 @@ def create(
 ) -> None:
     r"""Create a fence device.
 
-    If a node seems to have failed, the cluster uses this device to switch the node off. The fence agent must be
-    installed on every node. Test the new device with `quorate fence test`.
+    If a node seems to have failed, the cluster uses this device to fence the node. The fence agent must be installed on
+    every node. Test the new device with `quorate fence test`.
 
     \b
     Example:
@@ -173,17 +161,17 @@ def create(
     "plugs",
     multiple=True,
     metavar="NODE=PLUG",
-    help="Replace the nodes that the device can switch off. Repeat the option for each node.",
+    help="Replace the nodes that the device can fence. Repeat the option for each node.",
 )
 @click.option(
     "--action",
     type=click.Choice(["off", "reboot"]),
-    help="What the device does with a silent node: switch it off (off), or restart it (reboot).",
+    help="What the device does with an unreachable node: power it off, or reboot it.",
 )
 @click.option("--level", type=int, metavar="1-9", help="Order of this device if a node has several. Level 1 is first.")
-@click.option("--delay", "delay_ms", type=Amount("ms"), help="Wait this long before switching a failed node off.")
-@click.option("--retries", type=int, metavar="N", help="Repeat a failed call of the fence agent at most N times.")
-@click.option("--call-timeout", "call_timeout_s", type=Amount("s"), help="Stop the fence agent after this time.")
+@click.option("--delay", "delay_ms", type=Amount("ms"), help="Wait this long before fencing a failed node.")
+@click.option("--retries", type=int, metavar="N", help="Retry a failed call of the fence agent at most N times.")
+@click.option("--call-timeout", "call_timeout_s", type=Amount("s"), help="Timeout of one call of the fence agent.")
 @changes
 def set_parameters(
     session: Session,
@@ -228,8 +216,7 @@ def set_parameters(
 def delete(session: Session, name: str) -> None:
     r"""Delete a fence device.
 
-    The cluster then no longer uses this device to switch off nodes. A call to the device that has already begun
-    continues.
+    The cluster then no longer uses this device to fence nodes. A call to the device that has already begun continues.
 
     \b
     Example:
@@ -242,10 +229,10 @@ def delete(session: Session, name: str) -> None:
 @click.argument("name", metavar="DEVICE")
 @reads
 def check(session: Session, name: str) -> None:
-    r"""Test a fence device without switching anything off.
+    r"""Test a fence device without fencing a node.
 
-    The node that runs the test asks the device for its state, and for the state of every plug. The exit status is 1 if
-    the test fails. Run the test on every node, because any node may have to use the device.
+    The node that runs the test queries the state of the device and of every plug. The exit status is 1 if the test
+    fails. Run the test on every node, because any node may have to use the device.
 
     \b
     Example:

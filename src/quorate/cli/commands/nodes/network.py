@@ -1,4 +1,4 @@
-"""The commands `quorate network` and `quorate interface`, for networks and network interfaces."""
+"""The commands `quorate network`, for networks and network interfaces."""
 
 from __future__ import annotations
 
@@ -6,47 +6,46 @@ import click
 
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties
-from quorate.cli.session import Session, changes, reads
+from quorate.cli.session import Session, changes, chosen_flag, reads, refuse_options
 from quorate.model.topology import ROLES
 
 
 @click.group(cls=Noun)
 def network() -> None:
-    """Show and change the networks of the cluster."""
-
-
-@click.group(cls=Noun)
-def interface() -> None:
-    """Show and describe the network interfaces of the nodes."""
+    """Show and change the cluster's networks and network interfaces."""
 
 
 @network.command("list")
+@click.argument("name", metavar="[NETWORK]", required=False)
+@click.option("--interfaces", is_flag=True, help="List the network interfaces of all nodes, or show the named one.")
+@click.option("--matrix", is_flag=True, help="Show the heartbeats between all nodes, with round-trip times and losses.")
 @reads
-def list_networks(session: Session) -> None:
-    r"""List all networks with their states.
+def list_networks(session: Session, name: str | None, interfaces: bool, matrix: bool) -> None:
+    r"""List the networks or interfaces with their states.
+
+    With NETWORK, show its details and its interfaces.
 
     \b
-    Example:
+    Examples:
       quorate network list
+      quorate network list a
+      quorate network list --interfaces "node1 - eth0"
+      quorate network list --matrix
     """
-    from quorate.schema.objects import NetworkList
+    from quorate.schema.networks import PathMatrix
+    from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
 
-    session.show(session.fetch(NetworkList, "networks"))
-
-
-@network.command()
-@click.argument("name", metavar="NETWORK")
-@reads
-def show(session: Session, name: str) -> None:
-    r"""Show one network with its interfaces.
-
-    \b
-    Example:
-      quorate network show a
-    """
-    from quorate.schema.objects import NetworkView
-
-    session.show(session.fetch(NetworkView, "networks", name))
+    if chosen_flag(interfaces=interfaces, matrix=matrix) == "matrix":
+        refuse_options("with --matrix", "name")
+        session.show(session.fetch(PathMatrix, "paths"))
+    elif name is None:
+        session.show(
+            session.fetch(InterfaceList, "interfaces") if interfaces else session.fetch(NetworkList, "networks")
+        )
+    elif interfaces:
+        session.show(session.fetch(InterfaceView, "interfaces", name))
+    else:
+        session.show(session.fetch(NetworkView, "networks", name))
 
 
 @network.command("set")
@@ -70,9 +69,9 @@ def show(session: Session, name: str) -> None:
     type=click.Choice(("yes", "no", "true", "false", "1", "0"), case_sensitive=False),
     default=None,
     metavar="[yes|no]",
-    help="Let the cluster choose the metric (yes), or use the number that somebody has set (no).",
+    help="Let the cluster choose the metric (yes), or use the number that was set manually (no).",
 )
-@click.option("--description", default=None, metavar="TEXT", help="Set a comment about the network, for people.")
+@click.option("--description", default=None, metavar="TEXT", help="Set a description.")
 @click.option(
     "--set",
     "properties",
@@ -80,103 +79,21 @@ def show(session: Session, name: str) -> None:
     metavar="NAME=VALUE",
     help="Set a property of the network by its name, for example role=cluster. `NAME=` restores the default.",
 )
+@click.option("--interface", is_flag=True, help="Change the named network interface. It has only a description.")
 @changes
-def set_network(session: Session, /, name: str, properties: tuple[str, ...], **common: str | None) -> None:
+def set_network(
+    session: Session, /, name: str, interface: bool, properties: tuple[str, ...], **common: str | None
+) -> None:
     r"""Change the role, metric or description of a network.
 
-    The change takes effect at once on all nodes. Groups keep running. The command is refused if the nodes would lose
-    their last working network, or if clients could no longer reach the address of a resource.
+    The change takes effect immediately on all nodes. Groups keep running. The command is refused if the nodes would
+    lose their last working network, or if clients could no longer reach the address of a resource.
 
     \b
-    Example:
+    Examples:
       quorate network set a --role cluster
+      quorate network set --interface "node1 - eth0" --description "port 7 of switch 2"
     """
     given = [*properties, *(f"{option}={value}" for option, value in common.items() if value is not None)]
-    change_properties(session, "network", "--set", given, "networks", name)
-
-
-@network.command()
-@click.argument("name", metavar="NETWORK")
-@click.argument("new_name", metavar="NEW_NAME")
-@changes
-def rename(session: Session, name: str, new_name: str) -> None:
-    r"""Rename a network.
-
-    Groups keep running.
-
-    \b
-    Example:
-      quorate network rename a backbone
-    """
-    session.rename(new_name, "networks", name)
-
-
-@network.command()
-@reads
-def matrix(session: Session) -> None:
-    r"""Show which nodes receive each other's heartbeats, on each network.
-
-    The output also shows round-trip times and lost heartbeats.
-
-    \b
-    Example:
-      quorate network matrix
-    """
-    from quorate.schema.networks import PathMatrix
-
-    session.show(session.fetch(PathMatrix, "paths"))
-
-
-@interface.command("list")
-@reads
-def list_interfaces(session: Session) -> None:
-    r"""List the network interfaces of all nodes.
-
-    \b
-    Example:
-      quorate interface list
-    """
-    from quorate.schema.objects import InterfaceList
-
-    session.show(session.fetch(InterfaceList, "interfaces"))
-
-
-@interface.command("show")
-@click.argument("name", metavar="INTERFACE")
-@reads
-def show_interface(session: Session, name: str) -> None:
-    r"""Show one network interface.
-
-    `quorate interface list` shows the names.
-
-    \b
-    Example:
-      quorate interface show "node1 - eth0"
-    """
-    from quorate.schema.objects import InterfaceView
-
-    session.show(session.fetch(InterfaceView, "interfaces", name))
-
-
-@interface.command("set")
-@click.argument("name", metavar="INTERFACE")
-@click.option("--description", default=None, metavar="TEXT", help="Set a comment about the interface, for people.")
-@click.option(
-    "--set",
-    "properties",
-    multiple=True,
-    metavar="NAME=VALUE",
-    help="Set a property of the interface by its name. Only `description` can be set. `NAME=` restores the default.",
-)
-@changes
-def set_interface(session: Session, name: str, description: str | None, properties: tuple[str, ...]) -> None:
-    r"""Change the description of a network interface.
-
-    The nodes detect all other properties of their interfaces. `quorate interface list` shows the names.
-
-    \b
-    Example:
-      quorate interface set "node1 - eth0" --description "port 7 of switch 2"
-    """
-    given = [*properties, *([f"description={description}"] if description is not None else [])]
-    change_properties(session, "interface", "--set", given, "interfaces", name)
+    kind = "interface" if interface else "network"
+    change_properties(session, kind, "--set", given, f"{kind}s", name)

@@ -9,12 +9,12 @@ from quorate.cli.commands.nodes.this_machine import cleanup, join, renew_certifi
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties
 from quorate.cli.questions import ask
-from quorate.cli.session import SERVICE_RESTART_S, Session, changes, not_empty, reads
+from quorate.cli.session import SERVICE_RESTART_S, Session, changes, not_empty, reads, refuse_options
 from quorate.cli.stop_result import finish_after, node_ended, node_restarted
 from quorate.model.messages.message import with_kind
 
 
-@click.group(cls=Noun)
+@click.group(cls=Noun, places={"check": "nodes.check:check"})
 def node() -> None:
     """Add, run, pause, drain, stop, restart and evict nodes."""
 
@@ -57,7 +57,7 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
 @click.argument("name", metavar="NODE")
 @changes
 def pause(session: Session, name: str) -> None:
-    r"""Pause a node, so that it takes no new groups.
+    r"""Pause (cordon) a node, so that it takes no new groups.
 
     Groups on the node keep running. `quorate node resume` ends the pause.
 
@@ -78,18 +78,28 @@ def pause(session: Session, name: str) -> None:
     help="`immediate`: all groups that a drain moved away return to this node now. `policy`: only groups return that "
     "prefer this node and have automatic failback.",
 )
+@click.option(
+    "--from-quarantine", is_flag=True, help="Only clear the node's quarantine and failure count, so that it can rejoin."
+)
 @changes
-def resume(session: Session, name: str, failback: str) -> None:
-    r"""Let a paused or drained node take groups again.
+def resume(session: Session, name: str, failback: str, from_quarantine: bool) -> None:
+    r"""Resume a paused, drained or quarantined node.
 
     The command also cancels an eviction of the node, as long as the groups have not left the node.
 
     \b
-    Example:
+    Examples:
       quorate node resume node2 --failback immediate
+      quorate node resume --from-quarantine node2
     """
     from quorate.schema.nodes import ResumeRequest
+    from quorate.schema.objects import NodeView
 
+    if from_quarantine:
+        refuse_options("with --from-quarantine", "failback")
+        had_one = session.fetch(NodeView, "nodes", name).quarantined_until
+        done = "the quarantine has ended" if had_one else "was not in quarantine; its earlier failures no longer count"
+        session.finish(session.change("POST", "nodes", name, "clear-quarantine"), done)
     parameters = ResumeRequest(failback=failback)
     session.finish(session.change("POST", "nodes", name, "resume", body=parameters), "takes groups again")
 
@@ -147,11 +157,10 @@ def stop(session: Session, name: str) -> None:
 @click.argument("name", metavar="[NODE]", required=False)
 @changes
 def upgrade(session: Session, name: str | None) -> None:
-    r"""Use the installed version while all groups run on.
+    r"""Upgrade a node in place, while its groups keep running.
 
     Without NODE, the node of this machine is upgraded. The installed version must first prove that it can take over.
-    Otherwise the node keeps its version, and the status says why. If several nodes are asked, they are upgraded one
-    after the other.
+    Otherwise the node keeps its version, and the status says why. Several nodes are upgraded one at a time.
 
     \b
     Example:
@@ -194,7 +203,7 @@ def evict(session: Session, name: str, force: bool) -> None:
     r"""Remove a node from the cluster permanently.
 
     If the node is up, its groups move to other nodes first. When the groups have moved, the node stops, and its files
-    are kept under another name. If the node is down, it is removed at once.
+    are kept under another name. If the node is down, it is removed immediately.
 
     The command is refused if the cluster needs the vote of the node, or if no other node can take its groups. As long
     as the groups have not left the node, `quorate node resume` cancels the eviction.
@@ -212,22 +221,6 @@ def evict(session: Session, name: str, force: bool) -> None:
     session.finish(changed, "evicted", "is being evicted; its groups move away first")
 
 
-@node.command()
-@click.argument("name", metavar="NODE")
-@click.argument("new_name", metavar="NEW_NAME")
-@changes
-def rename(session: Session, name: str, new_name: str) -> None:
-    r"""Rename a node.
-
-    Groups keep running, and the certificates of the node stay valid.
-
-    \b
-    Example:
-      quorate node rename node2 berlin2
-    """
-    session.rename(new_name, "nodes", name)
-
-
 @node.command("set")
 @click.argument("name", metavar="NODE")
 @click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
@@ -235,7 +228,7 @@ def rename(session: Session, name: str, new_name: str) -> None:
 def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> None:
     r"""Set properties of a node.
 
-    `quorate properties node` lists all properties. For example, `site` is the place of the node, and `weight=0` means
+    `quorate config show node` lists all properties. For example, `site` is the place of the node, and `weight=0` means
     that the node never votes. `NAME=` without a value restores the default.
 
     \b
@@ -247,13 +240,13 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
 
 @node.command("rebuild-member")
 @click.argument("name", metavar="NODE")
-@click.option("--force", is_flag=True, help="Rebuild the database member of the node even if it is not damaged.")
+@click.option("--force", is_flag=True, help="Rebuild the node's etcd member even if it is not corrupt.")
 @changes
 def rebuild_member(session: Session, name: str, force: bool) -> None:
-    r"""Rebuild the database member of a node.
+    r"""Rebuild the etcd member of a node.
 
-    Use this command if its data are damaged. The node gets all data from the other voters. Without this node, the other
-    voters must still have a majority of all votes. The damaged files are kept under another name. Groups on the node
+    Use this command if its data are corrupt. The node gets all data from the other voters. Without this node, the other
+    voters must still have a majority of all votes. The corrupt files are kept under another name. Groups on the node
     keep running.
 
     \b
@@ -266,32 +259,12 @@ def rebuild_member(session: Session, name: str, force: bool) -> None:
     session.finish(changed, "its database member is rebuilt", "its database member is being rebuilt")
 
 
-@node.command("clear-quarantine")
-@click.argument("name", metavar="NODE")
-@changes
-def clear_quarantine(session: Session, name: str) -> None:
-    r"""End the quarantine of a node that has failed too often.
-
-    A node in quarantine cannot take part in the cluster for some time. After this command, the node can take part again
-    at once.
-
-    \b
-    Example:
-      quorate node clear-quarantine node2
-    """
-    from quorate.schema.objects import NodeView
-
-    had_one = session.fetch(NodeView, "nodes", name).quarantined_until
-    done = "the quarantine has ended" if had_one else "was not in quarantine; its earlier failures no longer count"
-    session.finish(session.change("POST", "nodes", name, "clear-quarantine"), done)
-
-
 @node.command()
 @click.argument("name", metavar="NODE")
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
 @changes
 def fence(session: Session, name: str, yes: bool) -> None:
-    r"""Switch a node off with its fence device.
+    r"""Fence a node: power it off with its fence device.
 
     Its groups fail over as after a power loss. The command first shows what would happen, and asks for the name of the
     node. For a planned stop, use `quorate node stop`.
@@ -319,10 +292,10 @@ def fence(session: Session, name: str, yes: bool) -> None:
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
 @changes
 def confirm_off(session: Session, name: str, yes: bool) -> None:
-    r"""Confirm that a silent node is switched off.
+    r"""Confirm that an unreachable node is powered off.
 
-    The groups of the node can then start on other nodes without further delay. First look at the machine of the node.
-    If this machine still runs, the groups then run twice and can damage their data.
+    The groups of the node can then start on other nodes without further delay. Check the machine first. If it still
+    runs, the groups run twice (split brain) and can corrupt their data.
 
     The command is refused if another node still receives heartbeats from the node, or if the cluster does not suspect
     that the node has failed.
@@ -344,7 +317,7 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
 def _is_evicted() -> bool:
     """Return True if the node of this machine has been evicted and has ended.
 
-    At the end of an eviction, this machine has no service that could answer. Therefore only the state folder of the
+    At the end of an eviction, this machine has no daemon that could respond. Therefore only the state directory of the
     node shows that the node was evicted.
     """
     from quorate.node.config.paths import FilePaths

@@ -49,7 +49,7 @@ def join(
 ) -> None:
     r"""Add this machine to a cluster as a new node.
 
-    First make a token with `quorate token create` on a node of the cluster. Write `-` instead of TOKEN, so that the
+    First create a token with `quorate token create` on a node of the cluster. Write `-` instead of TOKEN, so that the
     command asks for the token. Do not write the token itself, because every user of this machine can read command
     lines.
 
@@ -95,8 +95,8 @@ def join(
     "--root",
     default="",
     callback=not_empty,
-    metavar="FOLDER",
-    help="Keep all files of the node below this folder. Default: the value of QUORATE_ROOT, or /.",
+    metavar="DIR",
+    help="Keep all files of the node below this directory. Default: the value of QUORATE_ROOT, or /.",
 )
 @click.option(
     "--prevent-quorum",
@@ -107,14 +107,14 @@ def join(
 @click.option(
     "--can-restart",
     is_flag=True,
-    help="Allow `quorate node restart` for this node. Use this option only if something starts the node again when it "
-    "ends with exit status 6, as systemd does.",
+    help="Allow `quorate node restart` for this node. Use this option only if something starts the node again when "
+    "it exits with status 6, as systemd does.",
 )
 def run(root: str, prevent_quorum: bool, can_restart: bool) -> None:
     r"""Run the node of this machine in the foreground.
 
-    The command ends when the node is stopped. The systemd unit `quorate` runs this command. The node does not start if
-    its settings or files are damaged.
+    The command exits when the node is stopped. The systemd unit `quorate` runs this command. The node does not start if
+    its settings or files are corrupt.
 
     \b
     Example:
@@ -133,9 +133,9 @@ def run(root: str, prevent_quorum: bool, can_restart: bool) -> None:
 
 
 def _check_installation(root: Path) -> dict[str, str]:
-    """Raise Refused if the service of the node would refuse the settings or data. Return variables for the service.
+    """Raise Refused if the node's daemon would reject the settings or data. Return variables for the daemon.
 
-    If the sentinel ran, it could only start such a service again and again.
+    If the sentinel ran, it could only start such a daemon again and again.
     """
     from quorate.adapters.process.first_process import PERL
     from quorate.files.path_rights import change_problem

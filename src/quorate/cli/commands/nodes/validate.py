@@ -42,7 +42,7 @@ DEFAULT_PORT: Final = 7404
 @click.option(
     "--join",
     is_flag=True,
-    help="Check if the machines could join the cluster of this node. Give it with HOST or --wait-for.",
+    help="Check if the machines could join the cluster of this node. Use it with HOST or --wait-for.",
 )
 @ssh_options
 @click.option(
@@ -50,14 +50,14 @@ DEFAULT_PORT: Final = 7404
     multiple=True,
     callback=not_empty,
     metavar="PATH",
-    help="Also check if this shared folder or disk can be a quorum storage, which needs locks or reservations. Repeat "
-    "the option for more paths.",
+    help="Also check if this shared directory or disk can be a quorum storage, which needs locks or reservations. "
+    "Repeat the option for more paths.",
 )
 @click.option(
     "--reserve",
     is_flag=True,
-    help="Also reserve each disk of --storage for a few seconds. All other machines must be refused. Give this option "
-    "only if no machine outside this validation uses the disks, because it could not write to them.",
+    help="Also reserve each disk of --storage for a few seconds. All other machines must be refused. Use this "
+    "option only if no machine outside this validation uses the disks, because it could not write to them.",
 )
 @click.option("--html", metavar="FILE", callback=not_empty, help="Also write the report as an HTML file.")
 @click.option("--answer", is_flag=True, hidden=True, help="Take part in a validation that another machine has begun.")
@@ -76,13 +76,13 @@ def validate(
     ssh: str,
     answer: bool,
 ) -> None:
-    r"""Check machines, and the networks between them, before or after they are a cluster.
+    r"""Validate machines and their networks, before or after creating a cluster.
 
     Without HOST, the command checks the running cluster, and never disturbs a group. If this machine belongs to no
     cluster, the command checks only this machine.
 
     With the names of machines, the command checks them before they are nodes. It runs `quorate validate` on each HOST
-    over ssh, and needs no service there. Nothing is installed or stored. HOST can be the name of this machine.
+    over ssh, and needs no daemon there. Nothing is installed or stored. HOST can be the name of this machine.
 
     With --join, on a node of a cluster, the command checks what would be wrong if the machines joined. All nodes take
     part, and no group is disturbed.
@@ -199,7 +199,7 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
 async def _wait_for(
     count: int, storage: tuple[str, ...], cluster: RunningCluster | None, *, reserve: bool
 ) -> Measurements:
-    """Measure this machine, and the others on which people give the command that is printed.
+    """Measure this machine, and the others on which the user runs the command that is printed.
 
     If this machine is a node, its web console uses the usual port. So it waits at the TCP port with the number of the
     port for heartbeats, which is free.

@@ -1,4 +1,4 @@
-"""The command `quorate availability`."""
+"""The command `quorate group availability`."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from quorate.cli.session import Session, not_empty, reads
 
 @click.command()
 @click.option(
-    "--month", default="", callback=not_empty, metavar="YEAR-MONTH", help="Show this month. Default: the present month."
+    "--month", default="", callback=not_empty, metavar="YEAR-MONTH", help="Show this month. Default: the current month."
 )
 @reads
 def availability(session: Session, month: str) -> None:
-    r"""Show how long each group worked in a month.
+    r"""Show each group's uptime in a month.
 
-    The command also shows the causes of all interruptions. Times in which people kept a group offline or in maintenance
-    do not lower its availability.
+    The command also shows the causes of all downtime. Time in which a group was stopped on purpose or in maintenance
+    does not lower its availability.
 
     \b
     Example:
-      quorate availability --month 2026-12
+      quorate group availability --month 2026-12
     """
     from quorate.output.availability import availability_page
     from quorate.schema.availability import AvailabilityList

@@ -1,75 +1,44 @@
-"""The commands `quorate resource checkpoint`, for files that travel with a resource."""
+"""The command `quorate resource checkpoints`, for files that are replicated with a resource."""
 
 from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, changes, reads
+from quorate.cli.session import Session, changes, chosen_flag, refuse_options, required
 from quorate.cli.terminal import print_page
 
 
-@click.group()
-def checkpoint() -> None:
-    """Copy files of a resource to the node where it starts.
-
-    The cluster saves these files while the resource is online, and restores them on a node before the resource starts
-    there. Such a file or folder is a checkpoint.
-    """
-
-
-@checkpoint.command()
+@click.command()
 @click.argument("resource", metavar="RESOURCE")
-@click.argument("path", metavar="PATH")
-@click.option("--secret", is_flag=True, help="Encrypt the saved files. Only the nodes of the cluster can decrypt them.")
+@click.argument("path", metavar="[PATH]", required=False)
+@click.option("--add", is_flag=True, help="Replicate the file or directory PATH with the resource.")
+@click.option("--remove", is_flag=True, help="Stop replicating PATH, and delete its saved copy. The node keeps PATH.")
+@click.option("--secret", is_flag=True, help="With --add: encrypt the saved files. Only the nodes can decrypt them.")
 @changes
-def add(session: Session, resource: str, path: str, secret: bool) -> None:
-    r"""Let a file or folder move with a resource.
+def checkpoints(session: Session, resource: str, path: str | None, add: bool, remove: bool, secret: bool) -> None:
+    r"""List, add or remove the replicated files of a resource.
 
-    While the resource is online, the cluster saves the file or folder. Before the resource starts on another node, the
-    cluster restores it there.
+    A checkpoint is a file or directory that the cluster saves while the resource is online. Before the resource starts
+    on another node, the cluster restores it there.
 
-    PATH is an absolute path, which is the same on every node. Name only files that belong to this resource alone. Do
-    not change the files while the resource is offline, because such changes are lost when the resource starts.
-
-    \b
-    Example:
-      quorate resource checkpoint add site /srv/site/state
-    """
-    from quorate.schema.resources import NewCheckpoint
-
-    body = NewCheckpoint(path=path, secret=secret)
-    session.finish(session.change("POST", "resources", resource, "checkpoints", body=body), "checkpoint added")
-
-
-@checkpoint.command()
-@click.argument("resource", metavar="RESOURCE")
-@click.argument("path", metavar="PATH")
-@changes
-def remove(session: Session, resource: str, path: str) -> None:
-    r"""Stop saving a file or folder of a resource.
-
-    The file or folder stays on its node. The copy of the file or folder in the cluster database is deleted.
+    PATH is absolute, and the same on every node. Name only files that belong to this resource alone. Do not change them
+    while the resource is offline: such changes are lost when it starts.
 
     \b
-    Example:
-      quorate resource checkpoint remove site /srv/site/state
+    Examples:
+      quorate resource checkpoints site
+      quorate resource checkpoints --add site /srv/site/state
     """
-    changed = session.change("DELETE", "resources", resource, "checkpoints", query={"path": path})
-    session.finish(changed, "checkpoint removed")
+    from quorate.schema.resources import CheckpointList, NewCheckpoint
 
-
-@checkpoint.command("list")
-@click.argument("resource", metavar="RESOURCE")
-@reads
-def list_checkpoints(session: Session, resource: str) -> None:
-    r"""List the checkpoints of a resource, and when they were saved.
-
-    \b
-    Example:
-      quorate resource checkpoint list site
-    """
-    from quorate.schema.resources import CheckpointList
-
+    if chosen_flag(add=add, remove=remove) == "add":
+        body = NewCheckpoint(path=required(path, "PATH"), secret=secret)
+        session.finish(session.change("POST", "resources", resource, "checkpoints", body=body), "checkpoint added")
+    refuse_options("without --add", "secret")
+    if remove:
+        changed = session.change("DELETE", "resources", resource, "checkpoints", query={"path": required(path, "PATH")})
+        session.finish(changed, "checkpoint removed")
+    session.only_reads("without --add or --remove", "path")
     found = session.fetch(CheckpointList, "resources", resource, "checkpoints")
     if session.as_json:
         return session.print_json(found)

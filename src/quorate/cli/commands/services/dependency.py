@@ -1,18 +1,14 @@
-"""The commands for the dependencies of resources and groups.
-
-The commands are `quorate resource add-dependency|remove-dependency|can-depend|dependencies|impact`, and `quorate group
-dependencies`.
-"""
+"""The commands `quorate resource depends-on` and `quorate resource dependencies`."""
 
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NoReturn
 
 import click
 
 from quorate.cli.exit_statuses import Exit
-from quorate.cli.session import Session, changes, print_problem, reads, refuse_options
+from quorate.cli.session import Session, changes, chosen_flag, print_problem, reads, refuse_options, required
 from quorate.cli.terminal import say, write_file_text
 from quorate.output.page import Page, Section, Table
 
@@ -20,59 +16,75 @@ if TYPE_CHECKING:
     from quorate.schema.dependencies import DependencyView, GroupDependencies, ImpactView
 
 
-@click.command("add-dependency")
+@click.command("depends-on")
 @click.argument("name", metavar="RESOURCE")
 @click.argument("provider", metavar="PROVIDER")
+@click.option("--remove", is_flag=True, help="Remove this dependency instead.")
 @changes
-def add_dependency(session: Session, name: str, provider: str) -> None:
-    r"""Make a resource depend on one more resource.
+def depends_on(session: Session, name: str, provider: str, remove: bool) -> None:
+    r"""Add or remove one dependency of a resource.
 
-    With this dependency, RESOURCE starts only after PROVIDER. The other dependencies of RESOURCE stay. If RESOURCE is
-    online, PROVIDER must be online, too. Both resources must be in the same group.
+    With the dependency, RESOURCE starts only after PROVIDER. If RESOURCE is online, PROVIDER must be online, too. Both
+    must be in the same group. The other dependencies of RESOURCE stay.
 
     \b
-    Example:
-      quorate resource add-dependency site addr
+    Examples:
+      quorate resource depends-on site addr
+      quorate resource depends-on --remove site addr
     """
     from quorate.schema.dependencies import DependencyRequest
 
-    changed = session.change("POST", "resources", name, "add-dependency", body=DependencyRequest(on=provider))
-    session.finish(changed, f"now depends on {provider}")
+    verb, done = ("remove-dependency", "no longer") if remove else ("add-dependency", "now")
+    changed = session.change("POST", "resources", name, verb, body=DependencyRequest(on=provider))
+    session.finish(changed, f"{done} depends on {provider}")
 
 
-@click.command("remove-dependency")
+@click.command()
 @click.argument("name", metavar="RESOURCE")
-@click.argument("provider", metavar="PROVIDER")
-@changes
-def remove_dependency(session: Session, name: str, provider: str) -> None:
-    r"""Remove one dependency of a resource.
-
-    Without this dependency, RESOURCE no longer needs PROVIDER. The other dependencies of RESOURCE stay.
-
-    \b
-    Example:
-      quorate resource remove-dependency site addr
-    """
-    from quorate.schema.dependencies import DependencyRequest
-
-    changed = session.change("POST", "resources", name, "remove-dependency", body=DependencyRequest(on=provider))
-    session.finish(changed, f"no longer depends on {provider}")
-
-
-@click.command("can-depend")
-@click.argument("name", metavar="RESOURCE")
-@click.argument("provider", metavar="PROVIDER")
+@click.argument("provider", metavar="[PROVIDER]", required=False)
+@click.option("--group", is_flag=True, help="Take the name as a group, and show the dependencies of all its resources.")
+@click.option("--dot", is_flag=True, help="Print a Graphviz graph (DOT) of all connected resources.")
+@click.option("--impact", is_flag=True, help="Show what goes offline with the resource, and what stays online.")
+@click.option("--check", is_flag=True, help="Check if RESOURCE could depend on PROVIDER. If not, the exit status is 2.")
 @reads
-def can_depend(session: Session, name: str, provider: str) -> None:
-    r"""Check if a resource could depend on another resource.
+def dependencies(
+    session: Session, name: str, provider: str | None, group: bool, dot: bool, impact: bool, check: bool
+) -> None:
+    r"""Show what a resource depends on, and what depends on it.
 
-    The command changes nothing. If RESOURCE cannot depend on PROVIDER, the command prints all reasons, and the exit
-    status is 2.
+    The text shows only direct dependencies. If the resource is not online, --impact assumes that its whole group is.
 
     \b
-    Example:
-      quorate resource can-depend site addr
+    Examples:
+      quorate resource dependencies site
+      quorate resource dependencies --group web --dot | dot -Tsvg > web.svg
+      quorate resource dependencies --impact addr
+      quorate resource dependencies --check site addr
     """
+    from quorate.schema.dependencies import DependencyView, GroupDependencies, ImpactView
+
+    chosen_flag(check=check, impact=impact, group=group, dot=dot and not group)
+    if check:
+        _check(session, name, required(provider, "PROVIDER"))
+    refuse_options("without --check", "provider")
+    if impact:
+        effects = session.fetch(ImpactView, "resources", name, "impact")
+        session.show(effects, lambda effects: Page((Section(sentences=tuple(impact_lines(effects))),)))
+    elif group:
+        whole = session.fetch(GroupDependencies, "groups", name, "dependencies")
+        if dot:
+            _print_graph(whole)
+        else:
+            session.show(whole, report_page)
+    else:
+        found = session.fetch(DependencyView, "resources", name, "dependencies")
+        if dot:
+            _print_graph(session.fetch(GroupDependencies, "groups", found.group, "dependencies"), found.resource)
+        else:
+            session.show(found, dependency_page)
+
+
+def _check(session: Session, name: str, provider: str) -> NoReturn:
     from quorate.schema.dependencies import DependencyAnswer
 
     found = session.fetch(DependencyAnswer, "resources", name, "can-depend", query={"on": provider})
@@ -83,79 +95,6 @@ def can_depend(session: Session, name: str, provider: str) -> None:
         for problem in found.problems:
             print_problem(problem)
     sys.exit(Exit.OK if found.possible else Exit.REFUSED)
-
-
-DOT = click.option(
-    "--dot",
-    is_flag=True,
-    help="Print a graph in the language DOT. The program `dot` of Graphviz makes a picture of it.",
-)
-
-
-@click.command()
-@click.argument("name", metavar="RESOURCE")
-@DOT
-@reads
-def dependencies(session: Session, name: str, dot: bool) -> None:
-    r"""Show what a resource depends on, and what depends on it.
-
-    The text shows only direct dependencies. The graph (--dot) shows all connected resources.
-
-    \b
-    Example:
-      quorate resource dependencies site --dot | dot -Tsvg > site.svg
-    """
-    from quorate.schema.dependencies import DependencyView, GroupDependencies
-
-    found = session.fetch(DependencyView, "resources", name, "dependencies")
-    if dot:
-        whole = session.fetch(GroupDependencies, "groups", found.group, "dependencies")
-        _print_graph(whole, found.resource)
-    else:
-        session.show(found, dependency_page)
-
-
-@click.command()
-@click.argument("name", metavar="RESOURCE")
-@reads
-def impact(session: Session, name: str) -> None:
-    r"""Show what goes offline if a resource goes offline.
-
-    The command also lists the resources that would stay online, because they can use another resource instead. If the
-    resource is not online now, the answer assumes that its whole group is online. The command changes nothing.
-
-    \b
-    Example:
-      quorate resource impact addr
-    """
-    from quorate.schema.dependencies import ImpactView
-
-    found = session.fetch(ImpactView, "resources", name, "impact")
-    if session.as_json:
-        session.print_json(found)
-    else:
-        for line in impact_lines(found):
-            say(line)
-
-
-@click.command("dependencies")
-@click.argument("name", metavar="GROUP")
-@DOT
-@reads
-def group_report(session: Session, name: str, dot: bool) -> None:
-    r"""Show the dependencies between the resources of a group.
-
-    \b
-    Example:
-      quorate group dependencies web --dot | dot -Tsvg > web.svg
-    """
-    from quorate.schema.dependencies import GroupDependencies
-
-    found = session.fetch(GroupDependencies, "groups", name, "dependencies")
-    if dot:
-        _print_graph(found)
-    else:
-        session.show(found, report_page)
 
 
 def _print_graph(found: GroupDependencies, about: str = "") -> None:

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.commands.services.dependency import group_report
 from quorate.cli.commands.maintenance import of_group
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties, given_properties
-from quorate.cli.session import Session, changes, ignore_locked, not_empty, reads, split_names
+from quorate.cli.session import Session, changes, ignore_locked, not_empty, reads, refuse_options, split_names
 
 
-@click.group(cls=Noun)
+@click.group(cls=Noun, places={"availability": "services.availability:availability"})
 def group() -> None:
     """Create, start, stop and move groups of resources.
 
@@ -42,10 +41,11 @@ def group() -> None:
     help="Set a property of the group, for example priority=3000. Repeat the option for more properties.",
 )
 @click.option(
-    "--copies",
+    "--instances",
+    "copies",
     metavar="NUMBER|all",
     callback=not_empty,
-    help="Run the group on so many nodes at once, or on all. Default: 1.",
+    help="Clone the group: run this many instances, or one on every node. Default: 1.",
 )
 @changes
 def create(
@@ -58,7 +58,7 @@ def create(
     \b
     Example:
       quorate group create web --preferred node1,node2 --failback immediate
-      quorate group create proxy --copies all
+      quorate group create proxy --instances all
     """
     from quorate.model.common_properties import GROUP, find_common
     from quorate.schema.groups import NewGroup
@@ -80,8 +80,8 @@ def create(
 def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> None:
     r"""Set properties of a group.
 
-    `quorate properties group GROUP` lists the properties. `NAME=` without a value restores the default. If one
-    value is wrong, nothing is changed.
+    `quorate config show group GROUP` lists the properties. `NAME=` without a value restores the default. If one value
+    is invalid, nothing is changed.
 
     \b
     Example:
@@ -92,7 +92,7 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
 
 @group.command()
 @click.argument("name", metavar="GROUP")
-@click.option("--now", is_flag=True, help="Start the group at once, even if other groups should start first.")
+@click.option("--now", is_flag=True, help="Start the group immediately, even if other groups should start first.")
 @click.option(
     "--to",
     default="",
@@ -104,8 +104,8 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
 @click.option(
     "--accept-loss",
     is_flag=True,
-    help="Let a replicated group go on without its missing replicas. Changes that only these replicas have are lost. "
-    "The decision holds only this time.",
+    help="Start a replicated group without its missing replicas. Changes that only these replicas have are lost. "
+    "This applies only once.",
 )
 @ignore_locked
 @changes
@@ -115,7 +115,7 @@ def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ig
     All resources of the group start, and their failure counts are reset. The group starts on its owner, the node that
     `quorate group list` shows. If this node may not run the group, the group moves to the best other node.
 
-    The command is refused during maintenance, and if a resource cannot start with its present properties.
+    The command is refused during maintenance, and if a resource cannot start with its current properties.
 
     \b
     Examples:
@@ -132,14 +132,14 @@ def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ig
 @group.command()
 @click.argument("name", metavar="GROUP")
 @ignore_locked
-@click.option("--force", is_flag=True, help="Stop all copies of the group, even if other groups need them.")
+@click.option("--force", is_flag=True, help="Stop all instances of a cloned group, even if other groups need them.")
 @changes
 def stop(session: Session, name: str, ignore_locked: bool, force: bool) -> None:
     r"""Stop a group, and keep it offline.
 
-    All resources of the group stop. A move that has not begun is cancelled. The group stays offline until somebody
-    starts it again with `quorate group start`. GROUP@NODE stops only the copy on that node, after the groups that need
-    it have left.
+    All resources of the group stop. A move that has not begun is cancelled. The group stays offline until you start it
+    again with `quorate group start`. GROUP@NODE stops only the instance on that node, after the groups that need it
+    have left.
 
     \b
     Example:
@@ -180,7 +180,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
 @click.option(
     "--return-on-error",
     is_flag=True,
-    help="Move the group back to its former node if it does not come online on the new node. A group with a "
+    help="Move the group back to its previous node if it does not come online on the new node. A group with a "
     "replicated database always goes back.",
 )
 @click.option(
@@ -188,12 +188,15 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
     is_flag=True,
     help="If the group cannot move now, move it as soon as possible. Without --queue, the command is then refused.",
 )
+@click.option("--cancel", is_flag=True, help="Cancel the group's move. If it has begun, the group moves back.")
 @ignore_locked
 @changes
-def move(session: Session, name: str, to: str, return_on_error: bool, queue: bool, ignore_locked: bool) -> None:
-    r"""Move a group to another node.
+def move(
+    session: Session, name: str, to: str, return_on_error: bool, queue: bool, cancel: bool, ignore_locked: bool
+) -> None:
+    r"""Move a group to another node (switchover).
 
-    The resources of the group stop on their present node, and then start on the other node. A group that is offline
+    The resources of the group stop on their current node, and then start on the other node. A group that is offline
     stays offline.
 
     The move is refused during maintenance, and if the group is moving already. The move is also refused if the group
@@ -201,29 +204,18 @@ def move(session: Session, name: str, to: str, return_on_error: bool, queue: boo
     --queue.
 
     \b
-    Example:
+    Examples:
       quorate group move web --to node3 --wait
+      quorate group move --cancel web
     """
     from quorate.schema.groups import MoveRequest
 
+    if cancel:
+        refuse_options("with --cancel", "to", "return_on_error", "queue", "ignore_locked")
+        session.finish(session.change("POST", "groups", name, "cancel-move"), "the move is cancelled")
     request = MoveRequest(to=to, return_on_error=return_on_error, queue=queue)
     changed = session.change("POST", "groups", name, "move", body=request, ignore_locked=ignore_locked)
     session.finish(changed, "moved", "is being moved", failed="the move has failed")
-
-
-@group.command("cancel-move")
-@click.argument("name", metavar="GROUP")
-@changes
-def cancel_move(session: Session, name: str) -> None:
-    r"""Cancel the move of a group.
-
-    If the move has not begun, the group stays on its node. If the move has begun, the group returns to its former node.
-
-    \b
-    Example:
-      quorate group cancel-move web
-    """
-    session.finish(session.change("POST", "groups", name, "cancel-move"), "the move is cancelled")
 
 
 @group.command("depends-on")
@@ -234,7 +226,7 @@ def depends_on(session: Session, name: str, expression: str) -> None:
     r"""Set which groups must be online before a group starts.
 
     EXPRESSION names groups that must be online, and group sets that must be ready, for example "db and (mail or
-    files)". EXPRESSION replaces the former dependencies of the group. Without EXPRESSION, the group waits for no
+    files)". EXPRESSION replaces the previous dependencies of the group. Without EXPRESSION, the group waits for no
     other group.
 
     A group that already runs is not affected. After the time in the cluster property group_dependency_timeout_s, a
@@ -255,52 +247,25 @@ group.add_command(of_group)
 
 @group.command()
 @click.argument("name", metavar="GROUP")
-@click.option("--force", is_flag=True, help="Delete the resources of the group, too. The group must still be offline.")
-@changes
-def delete(session: Session, name: str, force: bool) -> None:
-    r"""Delete a group that is offline.
-
-    The command is refused if the group is not offline. Without --force, the command is also refused if the group has
-    resources.
-
-    \b
-    Example:
-      quorate group delete web
-    """
-    session.finish(session.change("DELETE", "groups", name, with_resources=force), "deleted")
-
-
-@group.command()
-@click.argument("name", metavar="GROUP")
-@click.argument("new_name", metavar="NEW_NAME")
-@changes
-def rename(session: Session, name: str, new_name: str) -> None:
-    r"""Rename a group.
-
-    Running resources are not affected.
-
-    \b
-    Example:
-      quorate group rename web shop
-    """
-    session.rename(new_name, "groups", name)
-
-
-@group.command()
-@click.argument("name", metavar="GROUP")
-@click.option("--yes", is_flag=True, help="Confirm that you want to delete the group. Required, except with --preview.")
+@click.option("--force", is_flag=True, help="Delete the group's resources, too. The group must still be offline.")
+@click.option("--stop", "stops", is_flag=True, help="Stop the group, then delete it with its resources. Needs --yes.")
+@click.option("--yes", is_flag=True, help="Confirm --stop.")
 @ignore_locked
 @changes
-def destroy(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
-    r"""Stop a group, and delete it with all its resources.
+def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ignore_locked: bool) -> None:
+    r"""Delete a group.
 
-    The command always waits until the group is offline, even without --wait. If the group is not offline after
-    --timeout, the group is not deleted. Run `quorate group destroy` again later.
+    Without options, the group must be offline and empty. With --stop, the command always waits until the group is
+    offline. If that takes longer than --timeout, the group is not deleted. To undo `quorate add`, use `quorate remove`.
 
     \b
-    Example:
-      quorate group destroy web --yes
+    Examples:
+      quorate group delete web
+      quorate group delete --stop web --yes
     """
+    if not stops:
+        refuse_options("without --stop", "yes", "ignore_locked")
+        session.finish(session.change("DELETE", "groups", name, with_resources=force), "deleted")
     if not yes and not session.preview:
         from quorate.model.problems import Refused, error
 
@@ -343,6 +308,3 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
     from quorate.schema.objects import GroupView
 
     session.show(session.fetch(GroupView, "groups", name, query={"all": "true"} if with_defaults else None))
-
-
-group.add_command(group_report)

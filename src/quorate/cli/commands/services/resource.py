@@ -13,13 +13,14 @@ from quorate.cli.session import (
 )
 
 PLACES = {
-    "create": "resource_definition:create",
-    "set": "resource_definition:set_properties",
-    "copy": "resource_definition:copy",
-    "checkpoint": "checkpoint:checkpoint",
+    "create": "services.resource_definition:create",
+    "set": "services.resource_definition:set_properties",
+    "copy": "services.resource_definition:copy",
+    "checkpoints": "services.checkpoint:checkpoints",
+    "depends-on": "services.dependency:depends_on",
+    "dependencies": "services.dependency:dependencies",
+    "type": "services.resource_type:resource_type",
     "maintenance": "maintenance:of_resource",
-    **{verb: f"dependency:{verb.replace('-', '_')}" for verb in ("add-dependency", "remove-dependency", "can-depend")},
-    **{verb: f"dependency:{verb}" for verb in ("dependencies", "impact")},
 }
 """The module and the name of each verb that is defined elsewhere."""
 
@@ -28,7 +29,7 @@ PLACES = {
 def resource() -> None:
     """Create, start, stop and change resources.
 
-    A resource is one thing that the cluster starts, watches and stops, such as an address or a program.
+    A resource is one thing that the cluster starts, monitors and stops, such as a virtual IP or a program.
     """
 
 
@@ -42,7 +43,7 @@ def start(session: Session, name: str, ignore_locked: bool) -> None:
     The resources that this resource depends on start, too. Other resources that should be offline stay offline. The
     failure counts of the group are reset.
 
-    The command is refused during maintenance of the group, and if the group cannot run on its present node.
+    The command is refused during maintenance of the group, and if the group cannot run on its current node.
 
     \b
     Example:
@@ -94,7 +95,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
 def fail(session: Session, name: str) -> None:
     r"""Treat a resource as failed, to test a failover.
 
-    The cluster ends the resource and counts a failure. The restart settings of the resource decide if the resource
+    The cluster terminates the resource and counts a failure. The restart settings of the resource decide if the resource
     restarts, or if its group moves to another node. The command is refused if the resource is not online.
 
     \b
@@ -123,22 +124,6 @@ def delete(session: Session, name: str, force: bool) -> None:
       quorate resource delete site
     """
     session.finish(session.change("DELETE", "resources", name, drop_dependencies=force), "deleted")
-
-
-@resource.command()
-@click.argument("name", metavar="RESOURCE")
-@click.argument("new_name", metavar="NEW_NAME")
-@changes
-def rename(session: Session, name: str, new_name: str) -> None:
-    r"""Rename a resource.
-
-    A running resource is not affected.
-
-    \b
-    Example:
-      quorate resource rename site shop
-    """
-    session.rename(new_name, "resources", name)
 
 
 @resource.command("move-to-group")

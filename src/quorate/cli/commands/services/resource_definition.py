@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     "type_name",
     required=True,
     metavar="TYPE",
-    help="Use this resource type, for example ip_address. `quorate type list` lists all types.",
+    help="Use this resource type, for example ip_address. `quorate resource type list` lists all types.",
 )
 @click.option(
     "--set",
@@ -90,7 +90,7 @@ def create(
 ) -> None:
     r"""Create a resource in a group.
 
-    If the group is online, the resource starts at once. If one value is wrong, nothing is created.
+    If the group is online, the resource starts immediately. If one value is invalid, nothing is created.
 
     \b
     Example:
@@ -140,7 +140,7 @@ def create(
     multiple=True,
     callback=not_empty,
     metavar="NODE",
-    help="Let the resource run only on this node, instead of the present nodes. Repeat the option for more nodes. "
+    help="Let the resource run only on this node, instead of the current nodes. Repeat the option for more nodes. "
     "`any`: all nodes.",
 )
 @click.option(
@@ -149,7 +149,7 @@ def create(
     multiple=True,
     callback=not_empty,
     metavar="OTHER",
-    help="If resource OTHER starts, too, start OTHER first. Replaces the present start order; `nothing`: no order. "
+    help="If resource OTHER starts, too, start OTHER first. Replaces the current start order; `nothing`: no order. "
     "Repeat the option for more resources.",
 )
 @ignore_agent
@@ -169,8 +169,8 @@ def set_properties(
 ) -> None:
     r"""Change properties and dependencies of a resource.
 
-    Settings that you do not give stay the same. An empty value restores the default of a property. If one value is
-    wrong, nothing is changed. If a change takes effect only when the resource starts again, the command prints a
+    Settings that you do not specify stay the same. An empty value restores the default of a property. If one value is
+    invalid, nothing is changed. If a change takes effect only when the resource starts again, the command prints a
     warning.
 
     \b
@@ -258,8 +258,8 @@ def copy(
 ) -> None:
     r"""Copy a resource, with its properties and dependencies.
 
-    The copy is offline, even if its group is online. If both resources would use the same address or folder, change the
-    properties of the copy before you start the copy. The copy has the same checkpoints, but not their saved files.
+    The copy is offline, even if its group is online. If both resources would use the same address or directory, change
+    the properties of the copy before you start the copy. The copy has the same checkpoints, but not their saved files.
 
     \b
     Example:

@@ -1,4 +1,4 @@
-"""The commands `quorate type`: show the resource types of a node, and check and register your own types."""
+"""The commands `quorate resource type`: show the resource types of a node, and check and register your own types."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ from quorate.cli.session import Session, changes, local, not_empty, reads
 
 @click.group("type", cls=Noun)
 def resource_type() -> None:
-    """List resource types and their properties, and check and register your own types."""
+    """List resource types, and check and register your own."""
 
 
 @resource_type.command("list")
 @click.argument("text", default="", metavar="[TEXT]")
 @reads
 def list_types(session: Session, text: str) -> None:
-    r"""List the resource types of the node that answers.
+    r"""List the resource types of the responding node.
 
     With TEXT, the list has every type whose name contains TEXT: also each systemd service and each OCF agent.
 
     \b
     Example:
-      quorate type list nginx
+      quorate resource type list nginx
     """
     from quorate.schema.resource_types import TypeList
 
@@ -46,7 +46,7 @@ def show_type(session: Session, name: str) -> None:
 
     \b
     Example:
-      quorate type show generic_application
+      quorate resource type show generic_application
     """
     from quorate.schema.resource_types import TypeView
 
@@ -54,18 +54,20 @@ def show_type(session: Session, name: str) -> None:
 
 
 @resource_type.command("register")
-@click.argument("file", metavar="FILE")
+@click.argument("file", metavar="FILE|TYPE")
+@click.option("--remove", is_flag=True, help="Unregister TYPE on all nodes. No resource may have this type.")
 @changes
-def register_type(session: Session, file: str) -> None:
-    r"""Register a resource type for all nodes, or replace its code.
+def register_type(session: Session, file: str, remove: bool) -> None:
+    r"""Register, replace or remove your own resource type.
 
     FILE is a Python file with the name of the type. Its code runs as root on every node. The command returns when all
     nodes that are up have the type. Other nodes get it when they start or join. A running resource uses a new version
     at its next start.
 
     \b
-    Example:
-      quorate type register ./static_site.py
+    Examples:
+      quorate resource type register ./static_site.py
+      quorate resource type register --remove static_site
     """
     from pathlib import Path
 
@@ -73,6 +75,8 @@ def register_type(session: Session, file: str) -> None:
     from quorate.model.resources.registered_type import MAX_CODE_BYTES
     from quorate.schema.resource_types import TypeCode
 
+    if remove:
+        session.finish(session.change("DELETE", "resource-types", file), "unregistered")
     path = Path(file)
     if path.suffix != ".py":
         raise Refused([error("type_file_name", file=quoted(file))])
@@ -90,21 +94,6 @@ def register_type(session: Session, file: str) -> None:
     session.finish(session.change("PUT", "resource-types", path.stem, body=request), "registered")
 
 
-@resource_type.command("unregister")
-@click.argument("name", metavar="TYPE")
-@changes
-def unregister_type(session: Session, name: str) -> None:
-    r"""Remove a registered resource type from all nodes.
-
-    The command is refused while a resource has this type. The file that you have registered is not deleted.
-
-    \b
-    Example:
-      quorate type unregister static_site
-    """
-    session.finish(session.change("DELETE", "resource-types", name), "unregistered")
-
-
 @resource_type.command("check")
 @click.argument("name", metavar="TYPE|FILE")
 @click.option(
@@ -119,24 +108,24 @@ def unregister_type(session: Session, name: str) -> None:
     "--lab",
     "in_lab",
     is_flag=True,
-    help="Run the type for real, on a machine that is made only for the check (needs root).",
+    help="Run the type for real, on a machine that is created only for the check (needs root).",
 )
 @click.option(
     "--write",
     metavar="COMMAND",
     default="",
     callback=not_empty,
-    help="For a replicated type: how a client writes a number.",
+    help="For a replicated type: shell command that writes one number.",
 )
 @click.option(
     "--read",
     metavar="COMMAND",
     default="",
     callback=not_empty,
-    help="For a replicated type: how a client reads all numbers.",
+    help="For a replicated type: shell command that prints all numbers.",
 )
-@click.option("--rounds", type=click.IntRange(1), default=9, show_default=True, help="How often the replicas fail.")
-@click.option("--seed", type=int, default=1, show_default=True, help="Another seed chooses other nodes.")
+@click.option("--rounds", type=click.IntRange(1), default=9, show_default=True, help="Number of failures to inject.")
+@click.option("--seed", type=int, default=1, show_default=True, help="Random seed that chooses the failing nodes.")
 @local
 def check_type(
     session: Session,
@@ -151,22 +140,22 @@ def check_type(
 ) -> None:
     r"""Check a resource type that you have written, or an OCF agent.
 
-    Give the name of an installed type, or a file with the ending `.py`. The command calls the methods of the type in
-    every order, but everything that the type uses through its context exists only in memory.
+    Give the name of an installed type, or a `.py` file. The command calls the methods of the type in every order, but
+    everything that the type uses through its context exists only in memory.
 
-    With --lab, the type starts and stops real programs, on a machine that is made only for the check. The command kills
-    and freezes them, interrupts the start, and looks for everything that is left. Use --lab for OCF agents, for types
-    that change the machine by themselves, and for types that send requests to their program.
+    With --lab, the type starts and stops real programs, on a machine that is created only for the check. The command
+    kills and freezes them, interrupts the start, and looks for everything that is left. Use --lab for OCF agents, for
+    types that change the machine by themselves, and for types that send requests to their program.
 
     A type with a replica on each node runs on three machines, which fail in many ways while clients write. --write is a
-    shell command that writes the number $NUMBER to the database at $ADDRESS. It must end with status 0 only if the
+    shell command that writes the number $NUMBER to the database at $ADDRESS. It must exit with status 0 only if the
     database has acknowledged the change. --read prints all numbers.
 
     \b
     Example:
-      quorate type check ./static_site.py --set folder=/srv/www
-      sudo quorate type check ./static_site.py --set folder=/srv/www --lab
-      sudo quorate type check ./my_database.py --lab --write ./write.sh --read ./read.sh
+      quorate resource type check ./static_site.py --set folder=/srv/www
+      sudo quorate resource type check ./static_site.py --set folder=/srv/www --lab
+      sudo quorate resource type check ./my_database.py --lab --write ./write.sh --read ./read.sh
     """
     import asyncio
     from pathlib import Path

@@ -1,9 +1,9 @@
-"""The command `quorate add`, which makes a service highly available."""
+"""The commands `quorate add` and `quorate remove`, for highly available services."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from shlex import quote
 from typing import TYPE_CHECKING, Final
 
@@ -11,22 +11,34 @@ import click
 
 from quorate.cli.lease_question import with_chosen_lease
 from quorate.cli.other_machines import say_step
+from quorate.cli.questions import ask
 from quorate.cli.secret_files import secret_file_option
-from quorate.cli.session import Session, changes, ignore_agent, not_empty, parse_pairs, print_problem, split_names
+from quorate.cli.session import (
+    Session,
+    changes,
+    ignore_agent,
+    ignore_locked,
+    not_empty,
+    parse_pairs,
+    print_problem,
+    split_names,
+)
 from quorate.cli.terminal import say
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
     from quorate.output.service_templates import Template
-    from quorate.schema.objects import ResourceView
+    from quorate.schema.objects import GroupView, ResourceView
     from quorate.schema.resources import NewResource
 
 KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
 """The options that choose a template. Without one, the group has only a disk, an address, or both."""
 OF_REPLICATED_DISK: Final = re.compile(r"(minor|take_over_from|copy_rate_mib|disk_timeout_ms|device@[^=]+)=")
 """The properties that do not belong to the server, but to the replicated disk below it."""
+DATA_PROPERTIES: Final = ("data_folder", "wal_folder", "device", "volume_group", "folder", "volumes", "definition")
+"""The properties of built-in types that say where a service keeps its data."""
 FIRST_START_S: Final = 120.0
-"""The usual time limit. The first start can create a database, or fetch an image."""
+"""The default timeout. The first start can create a database, or fetch an image."""
 
 
 @click.command()
@@ -37,13 +49,13 @@ FIRST_START_S: Final = 120.0
 @click.option("--agent", metavar="AGENT", callback=not_empty, help="Run this OCF agent, such as heartbeat:nginx.")
 @click.option("--container", metavar="IMAGE", callback=not_empty, help="Run this image with Podman.")
 @click.option("--vm", metavar="FILE", callback=not_empty, help="Run the virtual machine in this XML file.")
-@click.option("--share", metavar="FOLDER", callback=not_empty, help="Share this over NFS. Needs clients=NET.")
-@click.option("--smb", metavar="FOLDER", callback=not_empty, help="Share this folder over SMB. Needs users.")
+@click.option("--share", metavar="DIR", callback=not_empty, help="Export this over NFS. Needs clients=NET.")
+@click.option("--smb", metavar="DIR", callback=not_empty, help="Share this over SMB. Needs users.")
 @click.option("--postgresql", is_flag=True, help="Create a PostgreSQL database with replicas.")
 @click.option("--redis", is_flag=True, help="Create Redis with replicas. Needs password.")
-@click.option("--address", metavar="ADDRESS/PREFIX", callback=not_empty, help="Clients reach the service here.")
-@click.option("--way", type=click.Choice(["arp", "routed"]), help="How traffic finds the address. BGP: routed.")
-@click.option("--probe-port", metavar="PORT", callback=not_empty, help="Answer a load balancer's probes here.")
+@click.option("--address", metavar="ADDRESS/PREFIX", callback=not_empty, help="The virtual IP for clients.")
+@click.option("--mode", type=click.Choice(["arp", "routed"]), help="How the virtual IP is announced. BGP: routed.")
+@click.option("--probe-port", metavar="PORT", callback=not_empty, help="Port for a load balancer's health probes.")
 @click.option(
     "--cloud",
     type=click.Choice(["aws-route", "aws-private", "hetzner", "command"]),
@@ -53,20 +65,20 @@ FIRST_START_S: Final = 120.0
 @click.option("--route-tables", metavar="ID,ID", callback=not_empty, help="The tables for --cloud aws-route.")
 @click.option("--cloud-command", metavar="COMMAND", callback=not_empty, help="The program for --cloud command.")
 @click.option(
-    "--health-check", metavar="CHECK", callback=not_empty, help="Such as http://ADDRESS/ or tcp://ADDRESS:80."
+    "--health-check", metavar="CHECK", callback=not_empty, help="Probe, such as http://ADDRESS/ or tcp://ADDRESS:80."
 )
 @click.option(
-    "--copies",
+    "--instances",
     metavar="NUMBER|all",
     callback=not_empty,
-    help="Run the service on so many nodes at once.",
+    help="Run this many instances, each on its own node.",
 )
 @click.option("--disk", metavar="DEVICE", callback=not_empty, help="Mount this disk first.")
 @click.option("--replicated", is_flag=True, help="Format --disk, and mirror it on two nodes.")
-@click.option("--mount-point", metavar="FOLDER", callback=not_empty, help="Mount the disk here.")
+@click.option("--mount-point", metavar="DIR", callback=not_empty, help="Mount the disk here.")
 @click.option("--file-system", metavar="KIND", callback=not_empty, help="File system of the disk. Default: ext4.")
-@click.option("--preferred", default="", metavar="NODE,NODE", callback=not_empty, help="Run here if possible.")
-@click.option("--possible-owner", default="", metavar="NODE,NODE", callback=not_empty, help="Run only here.")
+@click.option("--preferred", default="", metavar="NODE,NODE", callback=not_empty, help="Prefer these nodes.")
+@click.option("--possible-owner", default="", metavar="NODE,NODE", callback=not_empty, help="Run only on these nodes.")
 @click.option("--no-start", is_flag=True, help="Leave the new group offline.")
 @secret_file_option
 @ignore_agent
@@ -86,7 +98,7 @@ def add(
     r"""Make a service highly available.
 
     The command creates the group NAME with the resources server, address and disk, starts it, and waits. Properties are
-    those of the server: see `quorate type show TYPE`.
+    those of the server: see `quorate resource type show TYPE`.
 
     \b
     Examples:
@@ -122,7 +134,7 @@ def add(
     except Refused as refused:
         raise Refused([_placed(one, resources) for one in refused.problems]) from None
     changed = with_findings(with_chosen_lease(session, changed), found)
-    failed = f"created, but it does not start. Correct it, or remove it with: quorate group destroy {quote(name)} --yes"
+    failed = f"created, but it does not start. Correct it, or remove it with: quorate remove {quote(name)}"
     if session.preview and not session.as_json:
         for disk in (one.properties for one in resources if one.name == REPLICATED):
             if not disk.get("take_over_from"):
@@ -151,10 +163,10 @@ def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]
     needed = [one.option for one in template.questions if one.option and not (one.is_optional or one.default)]
     if given.keys() & {"--disk", "--replicated", "--mount-point", "--file-system"}:
         needed += ["--disk", "--mount-point"]
-    if given.keys() & {"--way", "--cloud", "--route-tables", "--cloud-command"}:
+    if given.keys() & {"--mode", "--cloud", "--route-tables", "--cloud-command"}:
         needed += ["--address", *(["--cloud"] if given.keys() & {"--route-tables", "--cloud-command"} else [])]
     command = click.get_current_context().command_path
-    if "--copies" in given and all(one.option != "--copies" for one in template.questions):
+    if "--instances" in given and all(one.option != "--instances" for one in template.questions):
         raise Refused([error("service_without_copies", option=f"--{template.key}")])
     if missing := [option for option in dict.fromkeys(needed) if option not in given]:
         raise Refused([error("option_missing", command=command, option=option) for option in missing])
@@ -240,3 +252,63 @@ def _login_command(database: ResourceView) -> str:
 
     values = complete_properties(MANIFEST, database.properties)
     return f"sudo -u {values['user']} psql -p {values['port']} postgres"
+
+
+@click.command()
+@click.argument("name", metavar="GROUP")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@ignore_locked
+@changes
+def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
+    r"""Remove a service, and show which data stay.
+
+    The opposite of `quorate add`: the command stops the group, and deletes it with its resources, secrets and
+    checkpoints. It does the same with GROUP-address, the group with the virtual IP of a cloned service. Data on disks,
+    database directories and backups are not deleted.
+
+    The command always waits. If a group is not offline after --timeout, it is not deleted.
+
+    \b
+    Examples:
+      quorate remove web
+      quorate remove db --dry-run
+    """
+    from quorate.model.base import replace
+    from quorate.model.problems import Refused, error, warning
+    from quorate.schema.objects import GroupList, GroupView
+
+    group = session.fetch(GroupView, "groups", name)
+    fronts = [
+        one
+        for one in session.fetch(GroupList, "groups", query={"text": f"{group.name}-address"}).groups
+        if one.name == f"{group.name}-address" and one.properties.get("needs_copy_of") == [group.name]
+    ]
+    places = [place for one in (group, *fronts) for place in _data_places(session, one)]
+    kept = (warning("data_kept", group=group.name, places="; ".join(places)),) if places else ()
+    if not (yes or session.preview):
+        removed = " and ".join(one.name for one in (group, *fronts))
+        if ask(f"To stop and delete {removed}, type {group.name}", "--yes") != group.name:
+            raise Refused([error("group_deletion_not_confirmed", group=group.name)])
+    session.wait_s = session.timeout_s
+    for front in fronts:
+        changed = session.change("POST", "groups", front.name, "destroy", ignore_locked=ignore_locked)
+        if changed.outcome not in {"done", "preview"}:
+            session.finish(changed, "removed")
+        say_step(f"{front.name}: {'would be removed' if session.preview else 'removed'}")
+    # In a dry run, the address group still exists, so the cluster would refuse to delete the group that it needs.
+    is_blocked = session.preview and bool(fronts)
+    verb = "stop" if is_blocked else "destroy"
+    changed = session.change("POST", "groups", group.name, verb, ignore_locked=ignore_locked, force=is_blocked)
+    done = "removed; " + ("its data stay" if kept else "its programs and their files stay on the nodes")
+    session.finish(replace(changed, warnings=(*changed.warnings, *kept)), done)
+
+
+def _data_places(session: Session, group: GroupView) -> Iterator[str]:
+    """Yield the disks and directories in which the group's resources keep data, including defaults."""
+    from quorate.output.property_value import value_text
+    from quorate.schema.objects import ResourceView
+
+    for resource in group.resources:
+        for one in session.fetch(ResourceView, "resources", resource.id, query={"all": "true"}).settings:
+            if one.value and one.name.partition("@")[0] in DATA_PROPERTIES:
+                yield f"{value_text(one.value)} ({one.name} of {resource.name})"

@@ -1,0 +1,69 @@
+"""What people type without reading the manual: `remove`, `logs web`, `explain web`, `events` and `status`."""
+
+from __future__ import annotations
+
+import json
+import re
+
+from in_memory.command_line import CommandLine
+from in_memory.lossy_networks import add_networks
+
+PROGRAM = ("--program", "/bin/sleep 9", "user=root", "--no-start")
+
+
+def groups(line: CommandLine) -> list[str]:
+    return [one["name"] for one in json.loads(line.run("group", "list", "--json"))["groups"]]
+
+
+def test_remove_asks_first_and_names_the_data_that_stay(line: CommandLine) -> None:
+    line.run("add", "db", "--postgresql", "--address", "10.77.9.100/24", "--no-start")
+    assert "--yes" in line.run("remove", "db", status=2)
+    line.run("remove", "db", "--dry-run")
+    assert "/var/lib/postgresql/quorate (data_folder of server)" in line.printed[-1]
+    assert groups(line) == ["db"]
+    assert line.run("remove", "db", "--yes") == "db: removed; its data stay\n"
+    assert "data_kept" in line.printed[-1]
+    assert groups(line) == []
+
+
+def test_remove_deletes_the_address_group_only_of_a_cloned_service(line: CommandLine) -> None:
+    line.run("add", "proxy", *PROGRAM, "--instances", "all", "--address", "10.77.9.100/24")
+    line.run("add", "web", *PROGRAM)
+    line.run("group", "create", "web-address")
+    line.run("remove", "proxy", "--dry-run")
+    assert len(groups(line)) == 4
+    line.run("remove", "proxy", "--yes")
+    line.run("remove", "web", "--yes")
+    assert groups(line) == ["web-address"]
+
+
+def test_explain_and_logs_need_only_a_name(line: CommandLine) -> None:
+    line.run("add", "web", *PROGRAM, "--address", "10.77.9.100/24")
+    for kind, name in (("group", "web"), ("node", "node2"), ("resource", "server"), ("resource", "web/server")):
+        assert line.run("explain", name) == line.run("explain", kind, name)
+    assert re.search(
+        r"no group, node or resource 'wep'.*did you mean web", line.run("explain", "wep", status=2), re.DOTALL
+    )
+    assert "argument_missing" in line.run("explain", status=2)
+    assert "'nod' is not one of" in line.run("explain", "nod", "node1", status=2)
+    assert line.run("logs", "web") == "web has not logged anything\n"
+
+
+def test_events_prints_the_recent_events_and_exits(line: CommandLine) -> None:
+    line.run("events")
+    for name in ("one", "two", "three"):
+        line.run("group", "create", name)
+    events = [json.loads(text) for text in line.run("events", "--json").splitlines()]
+    assert [one["subject"] for one in events][-3:] == ["one", "two", "three"]
+    assert line.run("events", "--json", "-n", "2") == line.run("events", "--json", "--after", events[-3]["id"])
+    assert line.run("events", "--after", events[-1]["id"]) == ""
+    assert line.run("events").splitlines()[0] == events[0]["at"][:10]
+
+
+def test_status_shows_virtual_ips_and_internals_only_with_verbose(line: CommandLine) -> None:
+    line.run("add", "web", *PROGRAM, "--address", "10.77.9.100/24")
+    assert re.search(r"VIRTUAL IP.*\n +web .* 10\.77\.9\.100 ", line.run("status"))
+    line.do(add_networks(line.world))
+    for word in ("epoch", "revision", "METRIC"):
+        assert word not in line.run("status")
+        assert word in line.run("status", "--verbose")
