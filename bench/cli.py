@@ -24,7 +24,7 @@ ROUNDS = sized(15, 1)
 LIMIT, ORDINARY_LIMIT = 4.0, 8.0
 """How many times longer than `python -c pass` a status command may take, and every other ordinary command."""
 ORDINARY = (
-    *("group show web", "group set web priority=2000", "group start web", "group move web --preview"),
+    *("group show web", "group set web priority=2000", "group start web", "group move web --dry-run"),
     *("resource show server", "resource set server restart_threshold=2", "node show node1", "node pause node3"),
     *("explain group web", "logs server", "status --help", "history list", "incident list", "--help"),
 )

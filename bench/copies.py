@@ -79,7 +79,7 @@ def measure_quorate(scenario: Scenario, runs: int) -> None:
     lab, cli = scenario.lab, partial(scenario.cli, 1)
     scenario.bring_up()
     program = ("--program", " ".join(HAPROXY), "user=root", "restart_threshold=0")
-    cli("add", "proxy", *program, "--copies", "all", "--address", f"{ADDRESS}/24")
+    cli("add", "proxy", *program, "--instances", "all", "--address", f"{ADDRESS}/24")
 
     def owner() -> str:
         return str(scenario.ask("group", "show", "proxy-address")["owner"])
@@ -91,13 +91,14 @@ def measure_quorate(scenario: Scenario, runs: int) -> None:
     report_runs("HAProxy fails for good", failures, "ms", FAILED_MS)
     gateway = CLIENT_NETWORK.address(lab.machine("client").host)
     cli(
+        "node",
         "check",
         "create",
         "gateway",
         f"ping://{gateway}",
         "--interval",
         "500ms",
-        "--time-limit",
+        "--check-timeout",
         "500ms",
         "--recovery",
         "2s",

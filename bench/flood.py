@@ -113,7 +113,7 @@ def measure(scenario: Scenario, groups: int, runs: int, profile: str) -> None:
     scenario.make_group(failback=False)
     many_groups.create(scenario, groups)
     for viewer, sent in FLOODS.items():
-        scenario.cli(1, "user", "certificate", viewer, "--role", "viewer", "--folder", str(folder / viewer))
+        scenario.cli(1, "user", "certificate", viewer, "--role", "viewer", "--directory", str(folder / viewer))
         (folder / viewer / "requests.json").write_text(json.dumps(sent))
     logs = NodeLogs(folder)
     with probing(scenario.lab, TARGET, scenario.record_path):

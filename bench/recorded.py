@@ -3,7 +3,7 @@
     sudo .venv/bin/python bench/recorded.py [--profile default] [--only WORD]
 
 Each kind of drill and lab failure hits the owner of the web server once. The recorded time is the growth of the
-downtime in `quorate availability`.
+downtime in `quorate group availability`.
 """
 
 from __future__ import annotations

@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: On network {{ $labels.network }}, up to {{ $value | humanizePercentage }} of the heartbeats are lost.
           next_step: >-
-            See between which nodes with "quorate network matrix". Then check the cables, ports and switches there.
+            See between which nodes with "quorate network list --matrix". Then check the cables, ports and switches there.
 
       - alert: QuorateDatabaseSlow
         expr: >-
@@ -121,7 +121,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} renews its lease late. If the lease expires, the node ends its groups.
-          next_step: Check the load of this machine, and the heartbeats with "quorate network matrix".
+          next_step: Check the load of this machine, and the heartbeats with "quorate network list --matrix".
 
       - alert: QuorateBackupMissing
         expr: >-
@@ -157,7 +157,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: No backup of group {{ $labels.group }} was verified in the last 32 days.
-          next_step: Run "quorate postgresql verify {{ $labels.group }}", and set verify_schedule.
+          next_step: Run "quorate postgresql backup --verify {{ $labels.group }}", and set verify_schedule.
 
       - alert: QuorateUpgradeNotFinished
         expr: min by (cluster) (quorate_node_release) > max by (cluster) (quorate_cluster_functional_level)

@@ -52,7 +52,7 @@ def test_each_node_is_asked_for_itself(lacking: TwoNodes) -> None:
     assert (found.passed, found.passed_on, found.failed_on) == (False, ("node1",), ("node2",))
 
 
-@pytest.mark.parametrize("options", [(), ("--preview",)])
+@pytest.mark.parametrize("options", [(), ("--dry-run",)])
 def test_command_line_warns_of_what_a_node_lacks_and_creates_the_resource(
     lacking: TwoNodes, options: tuple[str, ...]
 ) -> None:
@@ -75,7 +75,7 @@ def test_resource_is_refused_if_its_systemd_unit_exists_on_no_node(nodes: TwoNod
     for printed in (applied, create(nodes, unit, status=2)):
         assert "no-such.service does not exist on any node that is up [unit_on_no_node at" in printed
     assert "shop" not in nodes.line.run("resource", "list")
-    assert "the unit does not exist on any node" in create(nodes, unit, "--ignore-agent", "--preview")
+    assert "the unit does not exist on any node" in create(nodes, unit, "--ignore-agent", "--dry-run")
     nodes.worlds[1].checks[unit] = check("unit_exists", "the unit exists", "type", passed=True)
     assert "unit_on_no_node" in create(nodes, unit, "--possible-owner", "node1", status=2)
     printed = create(nodes, unit)
@@ -173,13 +173,13 @@ def test_virtual_machine_is_created_only_if_it_is_off_or_runs_on_its_owner(nodes
             assert f"already runs on {said}," in nodes.line.run(*way, status=2), way
         for allowed in ((), (1,)):
             run_machine_on(nodes, *allowed)
-            nodes.line.run(*way, "--preview")
+            nodes.line.run(*way, "--dry-run")
     assert "mail" not in nodes.line.run("resource", "list")
 
 
 def test_running_virtual_machine_is_taken_over_only_where_its_group_must_start(nodes: TwoNodes) -> None:
     through = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}")
-    add = ("add", "mail", "--vm", "/etc/mail.xml", "--preview", *through)
+    add = ("add", "mail", "--vm", "/etc/mail.xml", "--dry-run", *through)
     run_machine_on(nodes, 2)
     for more in ((), ("--preferred", "node1,node2"), ("--preferred", "node2", "--possible-owner", "node1")):
         assert "[runs_already" in nodes.line.run(*add, *more, status=2)

@@ -86,7 +86,7 @@ def test_service_is_one_change_and_the_command_names_the_next_one(line: CommandL
         "--address",
         "10.77.9.100",
     )
-    assert "address, server come online" in line.run(*words, "--preview")
+    assert "address, server come online" in line.run(*words, "--dry-run")
     assert line.run(*words, "--no-start") == "web is created, and offline\nnext: quorate group start web --wait\n"
     assert len(json.loads(line.run("history", "list", "--json"))["changes"]) == 1
     assert "7" in line.run("resource", "show", "server").partition("restart_threshold")[2].splitlines()[0]
@@ -234,7 +234,7 @@ def test_replicated_disk_needs_two_nodes_and_its_own_number_and_has_no_choice_of
 
 
 def test_preview_says_if_a_disk_would_be_formatted(line: CommandLine) -> None:
-    words = ("add", "a", *REPLICATED, "--possible-owner", "node1,node2", "--preview")
+    words = ("add", "a", *REPLICATED, "--possible-owner", "node1,node2", "--dry-run")
     assert "would format /dev/vg0/a" in line.run(*words)
     assert "would format" not in line.run(*words, "take_over_from=node1")
 
@@ -273,7 +273,7 @@ def test_change_warns_only_if_it_gives_up_a_disk_that_has_the_data(line: Command
     key = keys.fact_replica(2, str(resources_of(line, "a")["replicated-disk"]["id"]))
     line.do(line.world.put((key, ReplicaFact(incarnation="2.a", data="d", complete=True))))
 
-    line.run("resource", "set", "a/replicated-disk", *change.split(), "--preview")
+    line.run("resource", "set", "a/replicated-disk", *change.split(), "--dry-run")
 
     assert ("/dev/vg0/a on node2 has the data" in line.printed[-1]) == warns
 

@@ -43,7 +43,7 @@ def test_values_without_an_effect_are_refused_together_with_missing_ones(line: C
     refused = line.run(*WEB, "--address", "192.0.2.10", "--cloud", "command", "--route-tables", "rtb-1", status=2)
     assert "route_tables is only for provider=aws-route" in refused
     assert "[property_required at cloud.properties.command_line]" in refused
-    line.run(*WEB, "--address", "192.0.2.10", "--way", "routed")
+    line.run(*WEB, "--address", "192.0.2.10", "--mode", "routed")
     assert "only for way=arp" in line.run("resource", "set", "address", "network@node2=eth1", status=2)
     line.run("resource", "set", "address", "network=eth1", "way=arp")
 

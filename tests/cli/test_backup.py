@@ -56,7 +56,7 @@ def test_restore_has_a_preview_and_is_refused_while_other_nodes_are_up(line: Com
         True,
         False,
     )
-    shown = line.run("cluster", "restore", path, "--preview")
+    shown = line.run("cluster", "restore", path, "--dry-run")
     assert "added    group     web" in shown
     assert "1 object would change; nothing was changed" in shown
     answer = json.loads(line.run("cluster", "restore", path, "--yes", "--json"))
@@ -93,11 +93,11 @@ def test_secrets_are_in_a_backup_and_restored_if_a_pass_phrase_is_given(line: Co
     pin.write_text("hush\n")
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2", "--secret-file", f"pin={pin}")
     assert "not in the backup: pin of fence device pdu" in line.run("cluster", "backup", "--to", path)
-    line.run("cluster", "backup", "--to", path, "--pass-phrase-file", str(word))
+    line.run("cluster", "backup", "--to", path, "--passphrase-file", str(word))
     assert "need its pass phrase" in line.run("cluster", "backup", "--check", path)
     line.run("fence", "delete", "pdu")
-    line.run("cluster", "restore", path, "--yes", "--pass-phrase-file", str(word))
-    assert "(set)" in line.run("fence", "show", "pdu")
+    line.run("cluster", "restore", path, "--yes", "--passphrase-file", str(word))
+    assert "(set)" in line.run("fence", "list", "pdu")
     line.run("fence", "set", "pdu", "--secret-file", f"pin={pin}")
     assert decrypt_secrets(line.world.view.fence_devices["pdu"].record, line.world.secret_keys) == {"pin": "hush"}
 
@@ -106,5 +106,5 @@ def test_preview_of_a_restore_knows_systemd_units(line: CommandLine, tmp_path: P
     line.run("group", "create", "web")
     line.run("resource", "create", "server", "--group", "web", "--type", "systemd:nginx", "--ignore-agent")
     line.run("cluster", "backup", "--to", path := str(tmp_path / "b.tar"))
-    problems = json.loads(line.run("cluster", "restore", path, "--preview", "--json"))["problems"]
+    problems = json.loads(line.run("cluster", "restore", path, "--dry-run", "--json"))["problems"]
     assert [(one["code"], one["severity"]) for one in problems] == [("cluster_node_up", "warning")]

@@ -32,7 +32,7 @@ def cli(tmp_path: Path) -> Iterator[CommandLine]:
 
 
 def checks(cli: CommandLine) -> dict[str, int]:
-    return {one["name"]: one["failures"] for one in json.loads(cli.run("check", "list", "--json"))["checks"]}
+    return {one["name"]: one["failures"] for one in json.loads(cli.run("node", "check", "list", "--json"))["checks"]}
 
 
 def refusal(cli: CommandLine, *words: str, status: int = Exit.REFUSED) -> str:
@@ -44,31 +44,33 @@ def undo(cli: CommandLine) -> None:
 
 
 def test_wrong_check_is_refused_with_all_its_problems(cli: CommandLine) -> None:
-    text = refusal(cli, "check", "create", "a b", "ping://router", "free:/var", "command:/bin/true", "--failures", "0")
+    text = refusal(
+        cli, "node", "check", "create", "a b", "ping://router", "free:/var", "command:/bin/true", "--failures", "0"
+    )
     for part in ("has a space", "ping://router", "free:/var", "needs a user", "failures of a check must be from 1"):
         assert part in text
-    assert "there are no checks" in cli.run("check", "list")
-    cli.run("check", "create", "gateway", "ping://192.0.2.1", "--interval", "500ms")
-    cli.run("check", "set", "gateway", "--target", "http://192.0.2.1/?a=b", "failures=4")
+    assert "there are no checks" in cli.run("node", "check", "list")
+    cli.run("node", "check", "create", "gateway", "ping://192.0.2.1", "--interval", "500ms")
+    cli.run("node", "check", "set", "gateway", "--target", "http://192.0.2.1/?a=b", "failures=4")
     assert checks(cli) == {"gateway": 4}
-    assert "http://192.0.2.1/?a=b" in cli.run("check", "show", "gateway")
+    assert "http://192.0.2.1/?a=b" in cli.run("node", "check", "list", "gateway")
     cli.run("group", "create", "web")
     assert "gateway" in refusal(cli, "group", "set", "web", "needs_checks=gatway")
     cli.run("group", "set", "web", "needs_checks=Gateway")
-    assert "is in needs_checks of these groups: web" in refusal(cli, "check", "delete", "gateway")
+    assert "is in needs_checks of these groups: web" in refusal(cli, "node", "check", "delete", "gateway")
     cli.run("group", "set", "web", "needs_checks=")
-    cli.run("check", "delete", "gateway")
+    cli.run("node", "check", "delete", "gateway")
 
 
 def test_failed_check_is_shown_with_its_error(cli: CommandLine) -> None:
-    cli.run("check", "create", "gateway", "ping://192.0.2.1")
+    cli.run("node", "check", "create", "gateway", "ping://192.0.2.1")
     cli.run("group", "create", "web")
     cli.run("group", "set", "web", "needs_checks=gateway")
     view = cli.world.view
     failed = CheckReport(incarnation=view.authority.members[1].record.incarnation, state="failed", problem="no echo")
     cli.do(cli.world.store.commit([], [Put(keys.fact_check(1, "gateway"), encode(failed))]))
     cli.run("group", "create", "later")  # its answer comes when the replica has the result
-    for words in (("check", "list"), ("check", "show", "gateway"), ("explain", "group", "web")):
+    for words in (("node", "check", "list"), ("node", "check", "list", "gateway"), ("explain", "group", "web")):
         assert "no echo" in " ".join(cli.run(*words).split())
     assert "check_fails" in {one["code"] for one in json.loads(cli.run("status", "--json"))["problems"]}
 
@@ -95,8 +97,8 @@ def test_checks_are_in_files_in_the_history_and_in_backups(cli: CommandLine, tmp
     undo(cli)
     assert checks(cli) == {}
     cli.run("apply", "-f", str(file))
-    assert "ping://192.0.2.1" in cli.run("export")
-    cli.run("check", "set", "gateway", "--failures", "7")
+    assert "ping://192.0.2.1" in cli.run("config", "export")
+    cli.run("node", "check", "set", "gateway", "--failures", "7")
     undo(cli)
     assert checks(cli) == {"gateway": 5}
     cli.run("cluster", "backup", "--to", str(backup))

@@ -89,7 +89,7 @@ def test_properties_are_accepted_with_and_without_an_option(line: CommandLine) -
     make_web(line)
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2")
     line.run("alert", "create", "ops", "--mail", "ops@example.org")
-    line.run("group-set", "create", "sites", "groups=web", "delay=7s")
+    line.run("cluster", "group-set", "create", "sites", "groups=web", "delay=7s")
     for words, kind, shown in (
         ("resource set site user=www-data RestartThreshold=7 --critical no", "resource show site", "www-data 7 false"),
         ("resource set site --set restart_threshold=5", "resource show site", "www-data 5 false"),
@@ -99,15 +99,15 @@ def test_properties_are_accepted_with_and_without_an_option(line: CommandLine) -
         ("node set node2 --set site=berlin", "node list", "berlin"),
         ("cluster set --set history_keep_days=321", "status", "321"),
         ("alert set ops severity=error", "alert list", "error"),
-        ("group-set set sites delay=19s", "group-set list", "19"),
-        ("fence set pdu --action reboot --node node3=socket9", "fence show pdu", "socket9"),
+        ("cluster group-set set sites delay=19s", "cluster group-set list", "19"),
+        ("fence set pdu --action reboot --node node3=socket9", "fence list pdu", "socket9"),
         ("fence set pdu ip=192.0.2.9", "fence list", "192.0.2.9"),
     ):
         line.run(*words.split())
         printed = line.run(*kind.split(), "--json")
         assert all(word in printed for word in shown.split()), (words, printed)
     line.run("fence", "set", "pdu", "--level", "7", "--delay", "7s", "--retries", "0", "--call-timeout", "1min")
-    device = json.loads(line.run("fence", "show", "pdu", "--json"))
+    device = json.loads(line.run("fence", "list", "pdu", "--json"))
     assert [device[key] for key in ("level", "delay_ms", "retries", "timeout_s")] == [7, 7000, 0, 60]
     assert "unexpected extra argument" in line.run("alert", "set", "ops", "colour=red", status=2)
 
@@ -126,11 +126,11 @@ def test_preferred_owners_can_be_changed_like_any_other_property(line: CommandLi
 
 
 def test_properties_of_a_class_without_objects_are_listed_with_their_defaults(line: CommandLine) -> None:
-    shown = line.run("properties", "group").splitlines()
+    shown = line.run("config", "show", "group").splitlines()
     assert shown[0] == "Defaults of a new group"
     assert [row.split() for row in shown if "sticky" in row] == [["sticky", "yes", "default"]]
     line.run("group", "create", "web")
-    assert line.run("properties", "group").splitlines()[0] == "group web"
+    assert line.run("config", "show", "group").splitlines()[0] == "group web"
 
 
 def test_explain_shows_why_a_group_is_on_its_node_and_how_to_start_it(line: CommandLine) -> None:
@@ -259,16 +259,16 @@ def test_exit_status_is_130_after_an_interrupt(monkeypatch: pytest.MonkeyPatch) 
 @pytest.mark.conformance("QU-15", "QU-16")
 def test_would_hold_command_answers_for_the_nodes_that_are_given(line: CommandLine) -> None:
     """The names once got lost on the way to the service, and every answer was `kept`."""
-    assert line.run("quorum", "would-hold", "node1") == "without node1 the quorum would be kept\n"
-    assert line.run("quorum", "would-hold", "node1", "node2", status=1).endswith("would be lost\n")
-    assert "name_unknown" in line.run("quorum", "would-hold", "quux", status=2)
-    assert "node_name_empty" in line.run("quorum", "would-hold", "", status=2)
+    assert line.run("quorum", "show", "--without", "node1") == "without node1 the quorum would be kept\n"
+    assert line.run("quorum", "show", "--without", "node1", "node2", status=1).endswith("would be lost\n")
+    assert "name_unknown" in line.run("quorum", "show", "--without", "quux", status=2)
+    assert "node_name_empty" in line.run("quorum", "show", "--without", "", status=2)
 
 
 def test_views_of_a_resource_with_a_checkpoint_can_be_read(line: CommandLine) -> None:
     """The checkpoint was once among the scalar properties of its resource, and no client could read the answer."""
     make_web(line)
-    line.run("resource", "checkpoint", "add", "site", "/srv/site")
+    line.run("resource", "checkpoints", "--add", "site", "/srv/site")
     for words in (("resource", "show", "site"), ("resource", "list"), ("group", "show", "web"), ("status",)):
         line.run(*words)
         json.loads(line.run(*words, "--json"))
@@ -279,11 +279,13 @@ def test_group_destroy_deletes_nothing_until_the_group_is_offline(line: CommandL
     make_web(line)
     line.run("group", "start", "web")
     line.do(line.world.report_desired_states("web"))
-    assert "add --yes" in line.run("group", "destroy", "web", status=2)
-    assert "so it was not deleted" in line.run("group", "destroy", "web", "--yes", "--timeout", "0.1", status=3)
+    assert "add --yes" in line.run("group", "delete", "--stop", "web", status=2)
+    assert "so it was not deleted" in line.run(
+        "group", "delete", "--stop", "web", "--yes", "--timeout", "0.1", status=3
+    )
     assert not line.world.view.intent(line.world.group_id("web")).persistent_state, "it is there, and goes offline"
     line.do(line.world.report_desired_states("web"))
-    assert line.run("group", "destroy", "web", "--yes") == "web: destroyed\n"
+    assert line.run("group", "delete", "--stop", "web", "--yes") == "web: destroyed\n"
     assert not line.world.view.groups
     assert not line.world.view.resources
     assert not line.world.view.facts
@@ -302,7 +304,7 @@ def test_one_destroy_command_stops_an_online_group_and_deletes_it(line: CommandL
         await world.report_desired_states("web")
 
     owner = asyncio.run_coroutine_threadsafe(stop_on_request(), line.loop)
-    assert line.run("group", "destroy", "web", "--yes") == "web: destroyed\n"
+    assert line.run("group", "delete", "--stop", "web", "--yes") == "web: destroyed\n"
     owner.result()
     assert not world.view.groups
     assert not world.view.resources
@@ -313,8 +315,8 @@ def test_rename_and_move_to_group_commands_report_their_result(line: CommandLine
     line.run("group", "create", "mail")
     line.do(line.world.assign("mail", 1))
     line.do(line.world.report_desired_states("web"))
-    assert line.run("group", "rename", "web", "shop") == "shop: renamed\n"
-    assert line.run("resource", "rename", "addr", "address") == "address: renamed\n"
+    assert line.run("config", "rename", "group", "web", "shop") == "shop: renamed\n"
+    assert line.run("config", "rename", "resource", "addr", "address") == "address: renamed\n"
     assert line.run("resource", "move-to-group", "site", "mail") == "site: is now in group mail\n"
     assert [known.record.group for known in line.world.view.resources.values()] == [line.world.group_id("mail")] * 2
     assert "did you mean mail?" in line.run("resource", "move-to-group", "site", "mali", status=2)
@@ -322,7 +324,7 @@ def test_rename_and_move_to_group_commands_report_their_result(line: CommandLine
 
 def test_dependency_commands_show_and_change_dependencies_of_resources(line: CommandLine) -> None:
     make_web(line)
-    assert line.run("group", "dependencies", "web") == golden(
+    assert line.run("resource", "dependencies", "--group", "web") == golden(
         """
         group web
           RESOURCE  DEPENDS ON  NEEDED BY  STARTS AFTER
@@ -331,27 +333,29 @@ def test_dependency_commands_show_and_change_dependencies_of_resources(line: Com
         """
     )
     assert "site" in line.run("resource", "dependencies", "addr")
-    assert line.run("resource", "impact", "site") == (
+    assert line.run("resource", "dependencies", "--impact", "site") == (
         "if resource site goes offline while its whole group is online (the resource is not online now), "
         "no other resource of group web goes offline\n"
     )
-    assert "these resources go offline first: site" in line.run("resource", "impact", "addr")
-    told = line.run("resource", "can-depend", "addr", "site", status=2)
+    assert "these resources go offline first: site" in line.run("resource", "dependencies", "--impact", "addr")
+    told = line.run("resource", "dependencies", "--check", "addr", "site", status=2)
     assert "addr cannot depend on site" in told
     assert "circular_dependency" in told
-    assert line.run("resource", "remove-dependency", "site", "addr") == "site: no longer depends on addr\n"
-    assert line.run("resource", "can-depend", "site", "addr") == "resource site can depend on addr\n"
-    assert line.run("resource", "add-dependency", "site", "addr") == "site: now depends on addr\n"
+    assert line.run("resource", "depends-on", "--remove", "site", "addr") == "site: no longer depends on addr\n"
+    assert line.run("resource", "dependencies", "--check", "site", "addr") == "resource site can depend on addr\n"
+    assert line.run("resource", "depends-on", "site", "addr") == "site: now depends on addr\n"
 
 
 def test_dependencies_are_printed_as_a_graph_with_the_option_dot(line: CommandLine) -> None:
     make_web(line)
-    printed = line.run("group", "dependencies", "web", "--dot")
+    printed = line.run("resource", "dependencies", "--group", "web", "--dot")
     assert printed.startswith("digraph ")
     assert '"site" -> "addr"' in printed
     assert "dependencies of site in group web" in line.run("resource", "dependencies", "site", "--dot")
-    assert "name_unknown" in line.run("group", "dependencies", "nothing", "--dot", status=2)
-    assert "option_without_effect" in line.run("group", "dependencies", "web", "--dot", "--json", status=2)
+    assert "name_unknown" in line.run("resource", "dependencies", "--group", "nothing", "--dot", status=2)
+    assert "option_without_effect" in line.run(
+        "resource", "dependencies", "--group", "web", "--dot", "--json", status=2
+    )
 
 
 def test_resource_copy_command_creates_an_offline_copy(line: CommandLine) -> None:
@@ -380,16 +384,16 @@ def test_resource_maintenance_command_requires_a_reason_and_an_online_resource(l
 
 
 def test_types_are_searched_and_their_properties_shown(line: CommandLine) -> None:
-    assert line.run("type", "list", "address") == golden(
+    assert line.run("resource", "type", "list", "address") == golden(
         """
         TYPE
         cloud_address
         ip_address
         """
     )
-    assert "systemd:UNIT" in line.run("type", "list")
-    shown = line.run("type", "show", "IP Address").splitlines()
+    assert "systemd:UNIT" in line.run("resource", "type", "list")
+    shown = line.run("resource", "type", "show", "IP Address").splitlines()
     assert shown[0].split() == ["type", "ip_address"]
     assert any(row.startswith("probe_fresh_ms     5 s       how long") for row in shown)
     assert "subnet_mask        -         subnet mask of an IPv4 address, instead of prefix_length" in shown
-    assert "did you mean ip_address?" in line.run("type", "show", "ip_adress", status=2)
+    assert "did you mean ip_address?" in line.run("resource", "type", "show", "ip_adress", status=2)

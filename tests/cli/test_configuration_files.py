@@ -1,4 +1,4 @@
-"""`quorate export`, `apply` and `diff`, with a cluster in memory."""
+"""`quorate config export`, `apply` and `diff`, with a cluster in memory."""
 
 from __future__ import annotations
 
@@ -79,23 +79,23 @@ def files(line: CommandLine, tmp_path: Path) -> Files:
 
 def test_a_file_becomes_the_configuration_in_one_change_and_its_export_changes_nothing(files: Files) -> None:
     line, before = files.line, files.revision
-    planned = files.apply(WEB, "--preview")
+    planned = files.apply(WEB, "--dry-run")
     assert "group web: added" in planned
     assert "goes offline" not in planned
     assert files.revision == before
     made = files.apply(WEB, "--reason", "the first file", *files.secret("pdu/password", "hunter2"))
     assert files.revision == before + 1, "one transaction"
     assert "hunter2" not in made
-    exported = line.run("export")
+    exported = line.run("config", "export")
     assert "quorate resource set site --secret-file secret_environment=FILE" in exported
     assert "quorate alert set ops --secret-file password=FILE" in exported
-    assert exported == line.run("export")
+    assert exported == line.run("config", "export")
     assert "no change needed" in files.apply(exported)
     assert "no change needed" in files.apply(WEB), "what people wrote says the same"
     assert "no differences" in line.run("diff", "-f", files.write(exported))
     assert files.revision == before + 1
     line.run("history", "revert", str(before + 1))
-    assert "web" not in line.run("export")
+    assert "web" not in line.run("config", "export")
 
 
 def test_only_objects_of_the_same_owner_are_removed(files: Files) -> None:
@@ -109,12 +109,12 @@ def test_only_objects_of_the_same_owner_are_removed(files: Files) -> None:
     assert "group two: removed" in shown
     assert "by-hand" not in shown
     files.apply("managed_by: a\ngroups: {one: {}}")
-    exported = line.run("export")
+    exported = line.run("config", "export")
     assert [name for name in ("by-hand", "one", "two", "three", "job") if f"  {name}:" in exported] == [
         "by-hand", "one", "three",
     ]  # fmt: skip
     assert "no change needed" in files.apply(exported), "objects keep their marks"
-    assert line.run("export", "--managed-by", "b").endswith("managed_by: b\ngroups:\n  three: {}\n")
+    assert line.run("config", "export", "--managed-by", "b").endswith("managed_by: b\ngroups:\n  three: {}\n")
 
 
 def test_a_running_group_goes_on_and_the_preview_says_what_waits_for_a_restart(files: Files) -> None:
@@ -124,8 +124,8 @@ def test_a_running_group_goes_on_and_the_preview_says_what_waits_for_a_restart(f
     line.do(line.world.assign("web", 2))
     line.do(line.world.report_desired_states("web"))
     changed = WEB.replace("sleep 9", "sleep 8").replace("priority: 100", "priority: 200")
-    assert "goes offline" not in files.apply(changed, "--preview")
-    answer = json.loads(files.apply(changed, "--preview", "--json"))
+    assert "goes offline" not in files.apply(changed, "--dry-run")
+    answer = json.loads(files.apply(changed, "--dry-run", "--json"))
     assert [(one["code"], one["where"][:7]) for one in answer["warnings"]] == [
         ("takes_effect_at_next_online", "line 18")
     ]
@@ -242,7 +242,7 @@ def test_one_file_can_move_change_and_remove_everything_at_once(files: Files) ->
     assert "secret x of pdu was given" in files.apply(EDITED, *files.secret("pdu/x", "1"), status=2)
     files.apply(EDITED, *files.secret("ops/url", "https://chat.example/7"))
     assert "no differences" in files.line.run("diff", "-f", files.write(EDITED))
-    exported = files.line.run("export")
+    exported = files.line.run("config", "export")
     assert [one for one in ("web", "front", "password", "checkpoints") if f"  {one}:" in exported] == []
     assert "  ops:\n    way: webhook\n" in exported
     assert "chat.example" not in exported
@@ -260,42 +260,42 @@ def test_the_cluster_accepts_everything_that_an_import_writes(files: Files, prog
     made = files.line.run("import", program, str(source))
     secrets = re.findall(r"secret (\w+) of (\S+) was not written", made)
     options = [word for secret, name in secrets for word in files.secret(f"{name}/{secret}", "hunter2")]
-    assert ": added" in files.apply(made, "--preview", *options)
+    assert ": added" in files.apply(made, "--dry-run", *options)
 
 
 def test_an_imported_file_can_be_applied(files: Files) -> None:
     source = files.folder / "keepalived.conf"
     source.write_text("vrrp_instance VI_1 {\n interface eth0\n priority 7\n virtual_ipaddress { 127.0.1.60/24 }\n}\n")
-    made = files.line.run("import", "keepalived", str(source))
-    assert "group VI_1: added" in files.apply(made, "--preview")
+    made = files.line.run("config", "import", "keepalived", str(source))
+    assert "group VI_1: added" in files.apply(made, "--dry-run")
     files.apply(made)
-    report = json.loads(files.line.run("import", "keepalived", str(source), "--json"))
+    report = json.loads(files.line.run("config", "import", "keepalived", str(source), "--json"))
     assert (report["text"], report["not_carried_over"][-1]["where"]) == (made, "line 3")
-    assert "[import_not_xml at line 1]" in files.line.run("import", "pacemaker", str(source), status=2)
+    assert "[import_not_xml at line 1]" in files.line.run("config", "import", "pacemaker", str(source), status=2)
 
 
 def test_the_advice_for_a_missing_property_works_with_a_file(files: Files) -> None:
     text = "groups: {g: {resources: {ip: {type: ip_address}, red: {type: redis, acceptable_loss: any}}}}"
-    found = json.loads(files.apply(text, "--preview", "--json", status=2))["problems"]
+    found = json.loads(files.apply(text, "--dry-run", "--json", status=2))["problems"]
     assert [one["remedy"] for one in found if one["code"] == "property_required"] == [
         "add to the properties in the file: address: VALUE",
         "list password under secrets in the file, and give --secret-file g/red/password=FILE",
     ]
     text = text.replace("ip_address", "ip_address, properties: {address: 127.0.1.60}")
     text = text.replace("any", "any, secrets: [password]")
-    assert "red: added" in files.apply(text, "--preview", *files.secret("red/password", "hunter2"))
-    told = files.apply(text, "--preview", "--json")
+    assert "red: added" in files.apply(text, "--dry-run", *files.secret("red/password", "hunter2"))
+    told = files.apply(text, "--dry-run", "--json")
     assert "quorate resource set red --secret-file password=FILE" in told, told
 
 
 def test_a_source_that_cannot_be_read_is_not_called_a_secret(files: Files) -> None:
-    told = files.line.run("import", "pacemaker", str(files.folder), status=2)
+    told = files.line.run("config", "import", "pacemaker", str(files.folder), status=2)
     assert f"error: file {files.folder} cannot be read: Is a directory [file_not_readable]" in told
 
 
 def test_a_wrong_schedule_gets_an_example_and_no_advice_about_agents(files: Files) -> None:
     job = "{type: scheduled_job, properties: {schedule: daily, user: nobody, command_line: /bin/true}}"
-    told = files.apply(f"groups: {{g: {{resources: {{job: {job}}}}}}}", "--preview", status=2)
+    told = files.apply(f"groups: {{g: {{resources: {{job: {job}}}}}}}", "--dry-run", status=2)
     assert ("30 2 * * *" in told, "shared disk" in told, "--ignore-agent" in told) == (True, False, False)
 
 
@@ -305,17 +305,17 @@ def test_change_of_an_address_together_with_its_health_check_gives_no_warning(
     file, stale, check = tmp_path / "cluster.yaml", "health_check_names_old_value", "tcp://192.0.2.8:80"
     program = ("--program", "/bin/true", "user=root", "--no-start")
     line.run("add", "shop", *program, "--address", "192.0.2.8", "--health-check", check)
-    exported = line.run("export")
+    exported = line.run("config", "export")
 
     def warns(*words: str) -> bool:
         line.run(*words)
         return stale in line.printed[-1]
 
     file.write_text(exported.replace("address: 192.0.2.8", "address: 192.0.2.9"))
-    assert warns("apply", "-f", str(file), "--preview")
+    assert warns("apply", "-f", str(file), "--dry-run")
     file.write_text(exported.replace("192.0.2.8", "192.0.2.9"))
-    assert not warns("apply", "-f", str(file), "--preview")
+    assert not warns("apply", "-f", str(file), "--dry-run")
     both = ("resource/address", "address=192.0.2.9", "resource/server", "health_check=tcp://192.0.2.9:80")
-    assert warns("set", *both[:2], "--preview")
+    assert warns("set", *both[:2], "--dry-run")
     assert not warns("set", *both)
     assert not warns("history", "revert", str(line.world.engine.engine.revision))

@@ -60,7 +60,7 @@ def fail_copy(line: CommandLine, node: int) -> None:
 
 @pytest.fixture
 def proxy(line: CommandLine) -> CommandLine:
-    line.run("add", "proxy", *PROGRAM, "--copies", "all", "--address", "10.77.9.100/24")
+    line.run("add", "proxy", *PROGRAM, "--instances", "all", "--address", "10.77.9.100/24")
     line.run("group", "start", "proxy-address")  # it waits for a copy, so the order does not matter
     line.run("group", "start", "proxy")
     settle(line)
@@ -81,7 +81,7 @@ def test_copies_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
 
 
 def test_exported_file_has_the_copies_and_changes_nothing(proxy: CommandLine, tmp_path: Path) -> None:
-    (tmp_path / "file").write_text(text := proxy.run("export"))
+    (tmp_path / "file").write_text(text := proxy.run("config", "export"))
     assert "copies: all" in text
     assert "needs_copy_of" in text
     revision = proxy.world.view.position.revision
@@ -112,16 +112,16 @@ def test_needed_group_must_exist_and_keep_its_copies(proxy: CommandLine) -> None
     assert "would run only once" in proxy.run("group", "set", "proxy", "copies=1", status=2)
     assert "circle" in proxy.run("group", "set", "proxy", "needs_copy_of=proxy", status=2)
     assert "--force" in proxy.run("group", "stop", "proxy", status=2)
-    proxy.run("group", "rename", "proxy", "balancer")
+    proxy.run("config", "rename", "group", "proxy", "balancer")
     assert shown(proxy, "proxy-address")["properties"]["needs_copy_of"] == ["balancer"]
-    assert "cannot have copies" in proxy.run("add", "db", "--postgresql", "--copies", "2", status=2)
+    assert "cannot have copies" in proxy.run("add", "db", "--postgresql", "--instances", "2", status=2)
 
 
 def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> None:
     for words in (
         ("group", "set", "proxy@node2", "priority=1"),
         ("group", "move", "proxy@node2"),
-        ("group", "rename", "proxy@node2", "other"),
+        ("config", "rename", "group", "proxy@node2", "other"),
         ("resource", "stop", "proxy@node2/server"),
         ("resource", "set", "proxy@node2/server", "user=root"),
     ):
@@ -153,10 +153,10 @@ def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLin
 
 def test_preview_and_forecast_tell_what_happens_to_copies(proxy: CommandLine) -> None:
     owner = shown(proxy, "proxy-address")["owner"]
-    steps = json.loads(proxy.run("node", "drain", owner, "--preview", "--json"))["preview"]["steps"]
+    steps = json.loads(proxy.run("node", "drain", owner, "--dry-run", "--json"))["preview"]["steps"]
     stops = [step["group"] for step in steps if step["what"] == "stop"]
     assert stops == ["proxy-address", f"proxy@{owner}"]
-    assert [loss["unserved"] for loss in json.loads(proxy.run("forecast", "--json"))["losses"]] == [[], [], []]
+    assert [loss["unserved"] for loss in json.loads(proxy.run("what-if", "--json"))["losses"]] == [[], [], []]
 
 
 def test_drain_waits_for_the_copy_and_never_stops_the_last_one(proxy: CommandLine) -> None:
@@ -176,7 +176,7 @@ def test_group_is_deleted_with_all_traces_of_its_copies_also_if_a_node_is_down(p
     proxy.run("group", "set", "proxy-address", "needs_copy_of=")
     assert wait.group_offline(proxy.world.group_id("proxy"))(view) == "pending"
     settle(proxy)
-    proxy.run("group", "destroy", "proxy", "--yes")
+    proxy.run("group", "delete", "--stop", "proxy", "--yes")
     assert not [own for own in (*view.groups, *view.resources, *(group for _, group in view.facts)) if "@" in own]
 
 
@@ -210,7 +210,7 @@ def test_health_check_of_a_copy_must_not_ask_the_node_with_the_address(proxy: Co
 def test_needed_copies_are_not_stopped_by_the_way(proxy: CommandLine) -> None:
     assert "proxy-address" in proxy.run("resource", "stop", "proxy/server", status=2)
     proxy.run("group", "stop", "proxy-address")
-    assert "needs a copy of proxy" in proxy.run("group", "destroy", "proxy", "--yes", status=2)
+    assert "needs a copy of proxy" in proxy.run("group", "delete", "--stop", "proxy", "--yes", status=2)
     settle(proxy)
     assert shown(proxy, "proxy")["state"] == "online"
     assert shown(proxy, "proxy")["flags"] == []

@@ -44,18 +44,18 @@ def test_backup_asks_for_the_same_job_until_it_is_done(line: CommandLine) -> Non
     assert line.run("postgresql", "backup", "db", "--full") == "db: backup 20261220F is complete\n"
     first, second = (msgspec.convert(body, DatabaseJobRequest) for _, _, body in line.world.controlled)
     assert (first == second, first.action, first.is_full) == (True, "backup", True)
-    assert "5 MiB" in line.run("postgresql", "backups", "db")
-    assert "it is not open here" in line.run("postgresql", "backups", "db", status=2)
+    assert "5 MiB" in line.run("postgresql", "backup", "--list", "db")
+    assert "it is not open here" in line.run("postgresql", "backup", "--list", "db", status=2)
 
 
 def test_restore_replaces_nothing_before_it_is_confirmed(line: CommandLine) -> None:
     answer(line, PLAN, *(PLAN, PLAN, RESTORED) * 3, RESTORED)
     restore = ("postgresql", "restore", "db", "--to-time", "2027-01-15 09:00:00+01:00")
     revision = line.world.engine.engine.revision
-    assert "would restore backup 20261220F" in line.run(*restore, "--preview")
+    assert "would restore backup 20261220F" in line.run(*restore, "--dry-run")
     planned = msgspec.convert(line.world.controlled[0][2], DatabaseJobRequest)
     assert (planned.action, planned.target.time_s) == ("plan", 1.8e9)
-    assert "into /d.restored-1" in line.run(*restore, "--folder-only")
+    assert "into /d.restored-1" in line.run(*restore, "--directory-only")
     assert "question_not_answered" in line.run(*restore, status=2)
     assert "give a date and a time" in line.run("postgresql", "restore", "db", "--to-time", "", status=2)
     assert line.world.engine.engine.revision == revision
@@ -77,7 +77,7 @@ def test_restore_that_cannot_stop_the_group_names_the_remaining_commands(line: C
     line.do(line.world.report_desired_states("db"))
     answer(line, PLAN, PLAN, RESTORED, RESTORED)
     told = line.run("postgresql", "restore", "db", "--yes", "--timeout", "10ms", status=2)
-    assert "quorate replica adopt db --node node1 --folder /d.restored-1, then quorate group start db" in told
+    assert "quorate replica adopt db --node node1 --directory /d.restored-1, then quorate group start db" in told
     assert not line.world.view.replication
 
 
@@ -87,7 +87,7 @@ def test_adoption_is_recorded_only_if_the_node_has_found_the_data(line: CommandL
     answer(line, RESTORED, RESTORED, RESTORED)
     assert "/d has no database" in line.run(*adopt, "--yes", status=2)
     assert "question_not_answered" in line.run(*adopt, status=2)
-    line.run(*adopt, "--preview")
+    line.run(*adopt, "--dry-run")
     assert not line.world.view.replication
     line.run(*adopt, "--yes", status=3)
     assert "restored with Barman" in line.run("history", "list")
@@ -100,7 +100,7 @@ def test_restore_is_refused_if_a_running_primary_cannot_archive_its_commits(line
     assert "commits_not_archived" in line.run("postgresql", "restore", "db", "--yes", status=2)
     answer(line, PLAN, RESTORED, PLAN, PLAN, RESTORED)
     for words, reached in (("lacks all unarchived commits", 0), ("has all commits up to 2027-01-1", 7)):
-        assert words in line.run("postgresql", "restore", "db", "--folder-only")
+        assert words in line.run("postgresql", "restore", "db", "--directory-only")
         assert msgspec.convert(line.world.controlled[-1][2], DatabaseJobRequest).must_reach == reached
 
 
@@ -108,7 +108,7 @@ def test_repository_is_taken_only_after_a_confirmation_and_verify_names_its_back
     assert "question_not_answered" in line.run("postgresql", "take-repository", "db", status=2)
     answer(line, PLAN, PLAN)
     assert "writes to the repository" in line.run("postgresql", "take-repository", "db", "--yes")
-    assert "20261220F is verified" in line.run("postgresql", "verify", "db")
+    assert "20261220F is verified" in line.run("postgresql", "backup", "--verify", "db")
     assert [msgspec.convert(body, DatabaseJobRequest).action for _, _, body in line.world.controlled] == [
         "take",
         "verify",
@@ -125,7 +125,7 @@ def test_status_has_the_ages_and_problems_of_backups_and_a_job_gets_the_own_time
     assert "have a problem on node2 and node3: no share" in told
     assert "ago, never verified" in told
     answer(line, PLAN)
-    line.run("postgresql", "restore", "db", "--preview")
+    line.run("postgresql", "restore", "db", "--dry-run")
     request = msgspec.convert(line.world.controlled[0][2], DatabaseJobRequest)
     assert (request.own_data, request.own_timeline, request.will_adopt) == ("d", 4, True)
 
@@ -147,4 +147,4 @@ def test_restore_stops_nothing_in_maintenance_or_beside_an_unmanaged_server(line
 
 def test_proposed_command_names_the_group(line: CommandLine) -> None:
     line.world.control_answers.append(ControlAnswer(0, problem="run `quorate postgresql backup GROUP`"))
-    assert "backup db`" in " ".join(line.run("postgresql", "verify", "db", status=2).split())
+    assert "backup db`" in " ".join(line.run("postgresql", "backup", "--verify", "db", status=2).split())

@@ -1,4 +1,4 @@
-"""`--preview` of every changing command writes nothing, and shows what would stop, start or move."""
+"""`--dry-run` of every changing command writes nothing, and shows what would stop, start or move."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from quorate.model.versions import Software
 
 OTHERWISE = {
     "cluster backup",  # only adds a line to the history
-    "cluster create", "cluster start", "node join", "node run", "node cleanup", "node state", "cluster show-copy",
+    "cluster create", "cluster start", "node join", "node run", "node cleanup", "node state", "cluster show-snapshot",
     "witness join", "witness leave", "witness list", "witness serve",
     "cluster restore",  # has a preview of its own: what would be added, changed and removed
     "node fence",  # shows the forecast for the loss of the node
@@ -44,35 +44,35 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "cluster destroy --yes": ("group web: site, addr go offline on node1", "group web: "),
     "cluster maintenance --reason work": (),
     "cluster resume-failover": (),
-    "cluster rename beta": (),
+    "config rename cluster beta": (),
     "cluster set quarantine_threshold=7": (),
     "cluster set address=127.0.1.100": ("group cluster: cluster-address comes online on node",),
-    "cluster set-certificate --automatic": (),
+    "cluster certificate --replace --automatic": (),
     "cluster stop": ("group web: site, addr go offline on node1", "group web: "),
     "cluster replace-keys": (),
     "cluster upgrade-level": (),
     "user revoke ann": (),
     "user password ann --role viewer --password-file PASSWORD": (),
-    "user sign-out 5e55": (),
-    "node clear-quarantine node2": (),
+    "user revoke --session 5e55": (),
+    "node resume --from-quarantine node2": (),
     "node confirm-off node3": ("group far moves from node3 to node1", "four comes online on node1"),
     "node drain node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "node evict node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "node maintenance node1 --reason work": (),
     "node pause node1": (),
     "node rebuild-member node2 --force": (),
-    "node rename node1 first": (),
+    "config rename node node1 first": (),
     "node resume node2": (),
     "node set node1 capacity=ram=1": (),
     "node stop node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "node restart node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "node upgrade node1": (),
-    "group cancel-move spare": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
+    "group move --cancel spare": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
     "group create new": ("group new gets the owner node2",),
     "group delete idle --force": (),
     "group depends-on web [spare]": (),
-    "group destroy web": ("group web: site, addr go offline on node1",),
-    "group destroy idle": (),
+    "group delete --stop web": ("group web: site, addr go offline on node1",),
+    "group delete --stop idle": (),
     "group maintenance web --reason work": (),
     "group move web --to node2": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come"),
     "group restart web": ("site, addr go offline on node1", "addr, site come online on node1"),
@@ -81,11 +81,11 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "group stop web": ("group web: site, addr go offline on node1",),
     "group start idle": ("group idle: one, two come online on node1",),
     "group start idle --to node2": ("group idle moves from node1 to node2", "one, two come online on node2"),
-    "group rename web net": (),
+    "config rename group web net": (),
     "group set web priority=100": (),
-    "resource add-dependency one two": (),
-    "resource checkpoint add site /srv/state": (),
-    "resource checkpoint remove two /srv/kept": (),
+    "resource depends-on one two": (),
+    "resource checkpoints --add site /srv/state": (),
+    "resource checkpoints --remove two /srv/kept": (),
     "resource create more --group web APP": ("group web: more comes online on node1",),
     "resource copy addr again --group idle": (),
     "resource delete one": (),
@@ -94,44 +94,44 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "resource move-to-group one web": (),
     "resource stop site": ("group web: site goes offline on node1",),
     "resource start one": ("group idle: one comes online on node1",),
-    "resource remove-dependency site addr": (),
-    "resource rename site page": (),
+    "resource depends-on --remove site addr": (),
+    "config rename resource site page": (),
     "resource set addr --possible-owner node1": (),
     "alert create other --mail ops@example.org": (),
-    "alert set ops --way webhook --target https://chat.example.org/7 --server - --severity error": (),
+    "alert set ops --mode webhook --target https://chat.example.org/7 --server - --severity error": (),
     "alert delete ops": (),
-    "check create space free:/var:10%": (),
-    "check set gateway --failures 5": (),
-    "check delete gateway": (),
+    "node check create space free:/var:10%": (),
+    "node check set gateway --failures 5": (),
+    "node check delete gateway": (),
     "fence create pdu2 --agent fence_twin --node node1=1": (),
     "fence set pdu --set ip=10.0.0.9": (),
     "fence delete pdu": (),
     "quorum set --no-dynamic": (),
-    "fault-domain create south": (),
-    "fault-domain delete spare-rack": (),
-    "fault-domain import TREE": (),
-    "fault-domain move spare-rack --to east": (),
-    "fault-domain rename east west": (),
-    "fault-domain set east --location x": (),
+    "cluster fault-domain create south": (),
+    "cluster fault-domain delete spare-rack": (),
+    "cluster fault-domain set --from-file TREE": (),
+    "cluster fault-domain set spare-rack --to east": (),
+    "config rename fault-domain east west": (),
+    "cluster fault-domain set east --location x": (),
     "drill crash site": ("group web: site goes offline on node1", "group web: site comes online on node1"),
     "drill drain node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "drill isolate node1": ("group web moves from node1 to node2",),
     "drill kill node1": ("group web moves from node1 to node2",),
     "drill stop d": (),
-    "network rename a front": (),
+    "config rename network a front": (),
     "network set a --description front": (),
-    "interface set INTERFACE --description front": (),
-    "group-set create all --groups idle": (),
-    "group-set delete both": (),
-    "group-set set both --delay 3": (),
+    "network set --interface INTERFACE --description front": (),
+    "cluster group-set create all --groups idle": (),
+    "cluster group-set delete both": (),
+    "cluster group-set set both --delay 3": (),
     "set group/web priority=100 node/node1 description=x": (),
     "apply -f CONFIGURATION": ("group web: more comes online on node1",),
     "token revoke TOKEN": (),
-    "type register TYPE": (),
-    "type unregister own": (),
+    "resource type register TYPE": (),
+    "resource type register --remove own": (),
     "history revert REVISION": (),
     "incident note 55 text": (),
-    "operation cancel OPERATION": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
+    "cluster operations --cancel OPERATION": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
 }
 """Every changing command, with texts that its preview must show. Without texts: no resource stops, starts or moves."""
 
@@ -178,21 +178,21 @@ def make(line: CommandLine) -> dict[str, list[str]]:
             line.run("resource", "create", name, "--group", group, *APP)
         if group != "idle":
             line.run("group", "start", group)
-    line.run("resource", "add-dependency", "site", "addr")
-    line.run("resource", "checkpoint", "add", "two", "/srv/kept")
+    line.run("resource", "depends-on", "site", "addr")
+    line.run("resource", "checkpoints", "--add", "two", "/srv/kept")
     line.do(arrange(line.world))
     line.run("node", "pause", "node3")
     line.run("group", "move", "spare", "--to", "node3", "--queue")
     line.run("alert", "create", "ops", "--mail", "ops@example.org")
-    line.run("check", "create", "gateway", "ping://192.0.2.1")
+    line.run("node", "check", "create", "gateway", "ping://192.0.2.1")
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2")
-    line.run("group-set", "create", "both", "--groups", "web,spare")
-    line.run("fault-domain", "create", "east")
-    line.run("fault-domain", "create", "spare-rack", "--kind", "rack")
+    line.run("cluster", "group-set", "create", "both", "--groups", "web,spare")
+    line.run("cluster", "fault-domain", "create", "east")
+    line.run("cluster", "fault-domain", "create", "spare-rack", "--kind", "rack")
     line.run("token", "create", "--quiet")
     line.run("group", "set", "spare", "description=one")
     changes = json.loads(line.run("history", "list", "--json"))["changes"]
-    interface = json.loads(line.run("interface", "list", "--json"))["interfaces"][0]["name"]
+    interface = json.loads(line.run("network", "list", "--interfaces", "--json"))["interfaces"][0]["name"]
     tokens = json.loads(line.run("token", "list", "--json"))["tokens"]
     revision = str(changes[0]["revision"])
     password = line.root / "password"
@@ -200,7 +200,7 @@ def make(line: CommandLine) -> dict[str, list[str]]:
     configuration = line.root / "cluster.yaml"
     configuration.write_text(CONFIGURATION)
     tree = line.root / "tree.json"
-    tree.write_text(line.run("fault-domain", "export").replace("east", "west"))
+    tree.write_text(line.run("cluster", "fault-domain", "list", "--json").replace("east", "west"))
     (line.root / "own.py").touch()
     return {
         "TYPE": [str(line.root / "own.py")],
@@ -209,7 +209,7 @@ def make(line: CommandLine) -> dict[str, list[str]]:
         "CONFIGURATION": [str(configuration)],
         "TOKEN": [tokens[0]["id"]],
         "REVISION": [revision],
-        "OPERATION": [json.loads(line.run("operation", "list", "--json"))["operations"][0]["id"]],
+        "OPERATION": [json.loads(line.run("cluster", "operations", "--json"))["operations"][0]["id"]],
         "INTERFACE": [interface],
         "APP": list(APP),
     }
@@ -222,12 +222,12 @@ def test_preview_changes_nothing_and_shows_what_would_stop_start_or_move(line: C
     wrong: list[str] = []
     for given, expected in PREVIEWS.items():
         command = [word for part in given.split() for word in words.get(part, [part])]
-        shown = line.run(*command, "--preview")
+        shown = line.run(*command, "--dry-run")
         assert line.world.engine.engine.revision == before, given
         places = [shown.find(told) for told in expected or ("no resource stops, starts or moves",)]
         if -1 in places or places != sorted(places):
             wrong.append(f"{given}\n{shown}")
-        answer = json.loads(line.run(*command, "--preview", "--json"))
+        answer = json.loads(line.run(*command, "--dry-run", "--json"))
         assert (answer["changed"], answer["outcome"]) == (False, "preview"), given
         assert [step for step in answer["preview"]["steps"] if not step["anyway"]] or not expected, given
         assert answer["preview"]["settled"], given

@@ -23,22 +23,22 @@ CHANGES: Final = (
     f"resource create site --group web --type generic_application {PROGRAM}",
     f"resource create log --group web --type generic_application {PROGRAM}",
     f"resource create job --group web --type scheduled_job {PROGRAM} --set 'schedule=0 2 * * *'",
-    "resource checkpoint add site /srv/site.conf",
-    "group-set create front --groups web",
+    "resource checkpoints --add site /srv/site.conf",
+    "cluster group-set create front --groups web",
     "fence create pdu --agent fence_twin --node node3=7",
-    "fault-domain create berlin",
+    "cluster fault-domain create berlin",
     "node set node1 site=berlin",
     "group start web",
 )
 
 QUERIES: Final = {
-    "alert history": ("", "group web is not online"),
+    "alert list --history": ("", "group web is not online"),
     "alert list": ("", "ops@example.org"),
-    "alert show": ("ops", "ops@example.org"),
+    "alert list": ("ops", "ops@example.org"),
     "alert test": ("ops", "ops"),
     "availability": ("", "web"),
-    "check list": ("", "gateway"),
-    "check show": ("gateway", "ping://192.0.2.1"),
+    "node check list": ("", "gateway"),
+    "node check list": ("gateway", "ping://192.0.2.1"),
     "cluster certificate": ("", "none, because the cluster has no address of its own"),
     "logs": ("site", "has not logged anything"),
     "status": ("", "alpha"),
@@ -47,53 +47,61 @@ QUERIES: Final = {
     "explain group": ("web", "node1"),
     "explain node": ("node1", "it is the coordinator of the cluster"),
     "explain resource": ("site", "it is restarted on its node"),
-    "fault-domain list": ("", "berlin"),
+    "cluster fault-domain list": ("", "berlin"),
     "fence list": ("", "off node3: succeeded"),
-    "fence show": ("pdu", "plug 7"),
+    "fence list": ("pdu", "plug 7"),
     "fence test": ("pdu", "it reports the state of every plug"),
     "forecast": ("", "node1"),
     "group list": ("", "web"),
     "group show": ("web", "site"),
-    "group-set list": ("", "groups starting or online: 1 of 1, plus 20 s"),
-    "group-set show": ("front", "groups starting or online: 1 of 1, plus 20 s"),
+    "cluster group-set list": ("", "groups starting or online: 1 of 1, plus 20 s"),
+    "cluster group-set list": ("front", "groups starting or online: 1 of 1, plus 20 s"),
     "history list": ("", "pdu"),
-    "history runs": ("job", "(none)"),
+    "logs --runs": ("job", "(none)"),
     "incident list": ("", "node2 failed: power"),
     "incident show": ("7", "node2 failed: power"),
-    "interface list": ("", "127.0.2.3"),
-    "interface show": ("'node1 - eth1'", "127.0.2.1"),
+    "network list --interfaces": ("", "127.0.2.3"),
+    "network list --interfaces": ("'node1 - eth1'", "127.0.2.1"),
     "network list": ("", "3 of 3 up"),
-    "network matrix": ("", "node1 · 0.40 ms, 10% lost lost for 4.2 s"),
-    "network show": ("b", "127.0.2.0/24"),
+    "network list --matrix": ("", "node1 · 0.40 ms, 10% lost lost for 4.2 s"),
+    "network list": ("b", "127.0.2.0/24"),
     "node list": ("", "node3"),
     "node show": ("node2", "node2"),
-    "operation list": ("", "no operation is under way"),
+    "cluster operations": ("", "no operation is under way"),
     "properties": ("group web", "priority"),
     "quorum show": ("", "node1"),
-    "quorum would-hold": ("node2", "node2"),
-    "resource can-depend": ("site log", "site"),
-    "resource checkpoint list": ("site", "/srv/site.conf no not yet"),
-    "resource impact": ("site", "site"),
+    "quorum show --without": ("node2", "node2"),
+    "resource dependencies --check": ("site log", "site"),
+    "resource checkpoints": ("site", "/srv/site.conf no not yet"),
+    "resource dependencies --impact": ("site", "site"),
     "resource list": ("", "site"),
     "resource show": ("site", "/bin/true"),
     "token list": ("", "(none)"),
-    "type list": ("", "generic_application"),
-    "type show": ("generic_application", "command_line"),
+    "resource type list": ("", "generic_application"),
+    "resource type show": ("generic_application", "command_line"),
     "user list": ("", "(none)"),
-    "user sessions": ("", "(none)"),
-    "what-if domain-loss": ("berlin", "web"),
-    "what-if drain": ("node1", "web"),
-    "what-if node-loss": ("node1", "web"),
-    "what-if quorum-loss": ("", "nothing was changed"),
-    "what-if site-loss": ("berlin", "web"),
+    "user list --sessions": ("", "(none)"),
+    "what-if --domain-loss": ("berlin", "web"),
+    "node drain --dry-run": ("node1", "web"),
+    "what-if --node-loss": ("node1", "web"),
+    "what-if --quorum-loss": ("", "nothing was changed"),
+    "what-if --site-loss": ("berlin", "web"),
 }
 """The arguments of each command, and words of its answer."""
 
 ELSEWHERE: Final = {
-    *("cluster backup", "cluster restore", "cluster upgrade", "diff", "events", "export", "fault-domain export"),
-    *("group dependencies", "resource dependencies", "history diff", "history show", "support-bundle"),
-    *("token create", "user certificate", "validate", "replica list", "postgresql backup", "postgresql backups"),
-    *("postgresql verify", "postgresql take-repository"),
+    *(
+        "cluster backup",
+        "cluster restore",
+        "cluster upgrade",
+        "diff",
+        "events",
+        "export",
+        "cluster fault-domain list --json",
+    ),
+    *("resource dependencies --group", "resource dependencies", "history diff", "history show", "support-bundle"),
+    *("token create", "user certificate", "validate", "replica list", "postgresql backup", "postgresql backup --list"),
+    *("postgresql backup --verify", "postgresql take-repository"),
 }
 """Commands that need files or a special cluster. They have tests of their own."""
 
@@ -106,7 +114,7 @@ def test_every_command_that_only_reads_is_tried() -> None:
 
 def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) -> None:
     world = line.world
-    for change in (*CHANGES, "check create gateway ping://192.0.2.1"):
+    for change in (*CHANGES, "node check create gateway ping://192.0.2.1"):
         line.run(*shlex.split(change))
     call = FenceAttempt(at="2027-01-15T08:00:00Z", device="pdu", action="off", succeeded=True, duration_ms=9, by=1)
     incident = Incident(
@@ -126,7 +134,7 @@ def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) ->
 
 
 def test_type_check_shows_a_line_for_each_rule(line: CommandLine) -> None:
-    shown = line.run("type", "check", "generic_application", *PROGRAM.split())
+    shown = line.run("resource", "type", "check", "generic_application", *PROGRAM.split())
     assert "nothing is left after terminate ok -" in " ".join(shown.split())
     assert re.search(r"generic_application: (\d+) of \1 checks passed", shown)
 
@@ -137,7 +145,7 @@ def test_operation_that_is_under_way_is_listed_with_its_target(line: CommandLine
     line.do(line.world.assign("web", 1))
     line.do(line.world.report_desired_states("web"))
     line.run("group", "move", "web", "--to", "node2")
-    assert "move group web to node2" in line.run("operation", "list")
+    assert "move group web to node2" in line.run("cluster", "operations")
 
 
 def test_drain_that_cannot_finish_names_the_group_and_what_keeps_it(line: CommandLine) -> None:

@@ -121,7 +121,7 @@ def test_no_option_has_a_unit_in_its_name() -> None:
         ("group move WE", ["web"]),
         ("group move web --to ", ["node1", "node2", "node3"]),
         ("explain node node2", ["node2"]),
-        ("type show ip", ["ip_address"]),
+        ("resource type show ip", ["ip_address"]),
         ("fence test ", []),
         ("group create w", []),
     ],
@@ -147,4 +147,4 @@ def test_clear_quarantine_says_if_there_was_none(line: CommandLine) -> None:
     for count, said in ((1, "was not in quarantine"), (threshold(line.world.view), "the quarantine has ended")):
         failures = NodeFailures(last_counted="3.a", failures=(line.world.now_s,) * count)
         line.do(line.world.put((f"{keys.NODE_FAILURES}3", failures)))
-        assert said in line.run("node", "clear-quarantine", "node3")
+        assert said in line.run("node", "resume", "--from-quarantine", "node3")

@@ -8,7 +8,7 @@ from in_memory.command_line import CommandLine
 def test_import_with_wrong_or_missing_fields_deletes_nothing_and_a_preview_names_what_is_deleted(
     line: CommandLine,
 ) -> None:
-    line.run("fault-domain", "create", "north")
+    line.run("cluster", "fault-domain", "create", "north")
     line.run("node", "set", "node1", "site=north")
     file = line.root / "places.json"
     for text, codes in {
@@ -18,10 +18,10 @@ def test_import_with_wrong_or_missing_fields_deletes_nothing_and_a_preview_names
         "[]": ("fault_domains_unreadable",),
     }.items():
         file.write_text(text)
-        told = line.run("fault-domain", "import", str(file), status=2)
+        told = line.run("cluster", "fault-domain", "set", "--from-file", str(file), status=2)
         assert [code for code in codes if code not in told] == [], told
     file.write_text('{"domains": []}')
-    line.run("fault-domain", "import", str(file), "--preview")
+    line.run("cluster", "fault-domain", "set", "--from-file", str(file), "--dry-run")
     assert "deletes these fault domains: site north" in line.printed[-1]
     assert "these nodes are in no fault domain: node1" in line.printed[-1]
-    assert "north" in line.run("fault-domain", "list")
+    assert "north" in line.run("cluster", "fault-domain", "list")

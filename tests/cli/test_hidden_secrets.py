@@ -31,9 +31,9 @@ def set_secrets(line: CommandLine, folder: Path) -> None:
     program = ("--type", "generic_application", "--set", "command_line=/bin/sleep 9", "--set", "user=root")
     line.run("group", "create", "web")
     line.run("resource", "create", "site", "--group", "web", *program, "--secret-file", environment)
-    line.run("set", "resource/site", "secret_environment=")
+    line.run("config", "set", "resource/site", "secret_environment=")
     line.run("resource", "set", "site", "--secret-file", environment)
-    line.run("set", "resource/site", f"secret_environment=PIN={SECRET}", status=2)
+    line.run("config", "set", "resource/site", f"secret_environment=PIN={SECRET}", status=2)
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node3=7", "--secret-file", password)
     line.run("fence", "set", "pdu", "--secret-file", f"passwd={folder}/env")
     line.run("fence", "set", "pdu", "--secret-file", f"two words={folder}/password", status=2)
@@ -69,7 +69,7 @@ def test_value_of_a_secret_is_never_shown_logged_or_recorded(
     change = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]
     for words in (
         "resource show site", "resource list", "group show web", "status", "explain group web", "properties",
-        "explain resource site", "fence list", "fence show pdu", f"history show {change}", "history diff 1",
+        "explain resource site", "fence list", "fence list pdu", f"history show {change}", "history diff 1",
     ):  # fmt: skip
         assert line.run(*words.split(), "--json")
     assert "secret_environment  (set)" in line.run("resource", "show", "site")

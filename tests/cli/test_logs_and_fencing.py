@@ -96,7 +96,7 @@ def test_node_is_fenced_by_the_next_level_if_a_device_fails(line: CommandLine) -
     assert "fence_of_own_node" in line.run("node", "fence", "node1", "--yes", status=2)
     assert "did not switch node2 off: no plug 9" in line.run("node", "fence", "node2", "--yes", status=1)
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2", "--level", "2")
-    line.run("node", "fence", "node2", "--preview")
+    line.run("node", "fence", "node2", "--dry-run")
     assert "question_not_answered" in line.run("node", "fence", "node2", status=2)
     assert agents.plugs["2"]
     assert line.run("node", "fence", "node2", "--yes", "--reason", "it hangs") == "node2: fenced\n"

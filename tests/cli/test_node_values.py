@@ -32,7 +32,7 @@ def shown(line: CommandLine, name: str = "front") -> object:
 
 def test_each_node_gets_its_own_value_also_after_a_new_name(line: CommandLine) -> None:
     create(line)
-    line.run("node", "rename", "node2", "second")
+    line.run("config", "rename", "node", "node2", "second")
     assert shown(line) == {**GENERAL, "network@second": "bond0"}
     (known,) = line.world.view.resources.values()
     told = [open_message(known.record, RelatedNames(node_number=node)).properties for node in (1, 2)]
@@ -58,7 +58,7 @@ def test_wrong_node_values_are_refused_together(line: CommandLine) -> None:
 def test_node_values_are_in_history_files_and_backups(line: CommandLine, tmp_path: Path) -> None:
     create(line)
     wanted, file, archive = shown(line), tmp_path / "cluster.yaml", str(tmp_path / "backup.tar")
-    file.write_text(line.run("export"))
+    file.write_text(line.run("config", "export"))
     line.run("cluster", "backup", "--to", archive)
     line.run("diff", "-f", str(file))
     line.run("resource", "set", "front", "network@node2=", "probe_limit_ms@node3=1s")

@@ -12,9 +12,9 @@ from quorate.cli.main import main
     ("words", "option"),
     [
         ("cluster backup --check FILE --reason x", "--reason"),
-        ("cluster backup --check FILE --pass-phrase", "--pass-phrase"),
-        ("cluster backup --check FILE --pass-phrase-file FILE", "--pass-phrase-file"),
-        ("cluster backup --to FILE --pass-phrase --pass-phrase-file FILE", "--pass-phrase"),
+        ("cluster backup --check FILE --passphrase", "--passphrase"),
+        ("cluster backup --check FILE --passphrase-file FILE", "--passphrase-file"),
+        ("cluster backup --to FILE --passphrase --passphrase-file FILE", "--passphrase"),
         ("group maintenance web --off --for 2h", "--for"),
         ("token create --quiet --json", "--json"),
     ],

@@ -36,7 +36,7 @@ def line(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
         "node show node1",
         "history list",
         "forecast",
-        "group start web --preview",
+        "group start web --dry-run",
     ],
 )
 def test_command_says_once_that_its_states_are_outdated(line: CommandLine, words: str) -> None:

@@ -15,8 +15,8 @@ def test_command_without_a_terminal_is_refused_and_names_the_option(tmp_path: Pa
         printed = line.run("node", "confirm-off", "node1", status=2)
         assert "question_not_answered" in printed
         assert "--yes" in printed
-        backup = ("cluster", "backup", "--to", str(tmp_path / "backup"), "--pass-phrase")
-        assert "--pass-phrase-file" in line.run(*backup, status=2)
+        backup = ("cluster", "backup", "--to", str(tmp_path / "backup"), "--passphrase")
+        assert "--passphrase-file" in line.run(*backup, status=2)
 
 
 def test_only_one_module_asks_questions() -> None:

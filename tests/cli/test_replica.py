@@ -101,7 +101,7 @@ def test_restart_is_refused_while_a_replica_gets_its_copy(line: CommandLine, dat
 
 def test_preview_of_a_restart_names_its_steps_and_its_warning(line: CommandLine, database: ObedientDatabase) -> None:
     line.run("resource", "set", "server", "required_standbys=1", "never_primary_nodes=node3")
-    assert "group db moves from node1 to node2" in line.run("replica", "restart", "db", "--preview")
+    assert "group db moves from node1 to node2" in line.run("replica", "restart", "db", "--dry-run")
     assert "the replicas on node2 and node3 would restart" in line.printed[-1]
     assert "commits in group db will wait" in line.printed[-1]
     assert not line.world.view.intent(line.world.group_id("db")).replica_requests
@@ -110,7 +110,7 @@ def test_preview_of_a_restart_names_its_steps_and_its_warning(line: CommandLine,
 
 def test_preview_for_one_replica_changes_nothing(line: CommandLine, database: ObedientDatabase) -> None:
     for verb in ("restart", "rebuild"):
-        assert "nothing was changed" in line.run("replica", verb, "db", "--node", "node2", "--preview")
+        assert "nothing was changed" in line.run("replica", verb, "db", "--node", "node2", "--dry-run")
     assert not line.world.view.intent(line.world.group_id("db")).replica_requests
     assert not database.done
     assert "on node2 would be deleted, and replaced by a new copy" in line.printed[-1]
@@ -159,11 +159,11 @@ def test_move_warns_of_the_problem_of_the_primary_and_of_commits_that_will_wait(
 ) -> None:
     line.run("resource", "set", "server", "required_standbys=1")
     line.do(database.details(3, stall="it is paused"))
-    line.run("group", "move", "db", "--preview")
+    line.run("group", "move", "db", "--dry-run")
     assert "commits" not in line.printed[-1]  # the former primary will follow
     line.run("resource", "set", "server", "asynchronous_nodes=node1")
     line.do(database.reports(1, problem="a move would lose the logical slots shop"))
-    for option, words in (("--preview", "commits then wait"), ("--wait", "commits in group db will wait")):
+    for option, words in (("--dry-run", "commits then wait"), ("--wait", "commits in group db will wait")):
         line.run("group", "move", "db", option)
         assert words in line.printed[-1]
         assert "would lose the logical slots shop" in line.printed[-1]

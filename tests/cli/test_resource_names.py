@@ -24,14 +24,14 @@ from quorate.model.problems import Refused
 
 PROGRAM = ("--type", "generic_application", "command_line=/bin/sleep 9", "user=root")
 MORE_WORDS = {
-    "resource add-dependency": ("disk",),
-    "resource can-depend": ("disk",),
-    "resource remove-dependency": ("disk",),
-    "resource checkpoint add": ("/srv/state/of/server",),
-    "resource checkpoint remove": ("/srv/state/of/server",),
+    "resource depends-on": ("disk",),
+    "resource dependencies --check": ("disk",),
+    "resource depends-on --remove": ("disk",),
+    "resource checkpoints --add": ("/srv/state/of/server",),
+    "resource checkpoints --remove": ("/srv/state/of/server",),
     "resource copy": ("copy",),
     "resource move-to-group": ("spare",),
-    "resource rename": ("other",),
+    "config rename resource": ("other",),
     "resource set": ("description=new",),
 }
 """What commands need after the name of the resource."""
@@ -89,8 +89,8 @@ def test_every_command_needs_the_group_and_leaves_the_other_resource_alone(twins
         match command:
             case "resource delete":
                 twins.run("resource", "create", "server", "--group", "wiki", *PROGRAM)
-            case "resource rename":
-                twins.run("resource", "rename", "other", "server")
+            case "config rename resource":
+                twins.run("config", "rename", "resource", "other", "server")
             case "resource move-to-group":
                 twins.run("resource", "move-to-group", "spare/server", "wiki")
             case _:
@@ -131,7 +131,7 @@ def test_no_problem_and_no_proposed_command_has_the_bare_name_of_a_resource() ->
 def test_name_is_taken_only_in_its_own_group(twins: CommandLine) -> None:
     taken = "there is already a resource 'web/server'"
     assert taken in twins.run("resource", "create", "Server", "--group", "web", *PROGRAM, status=2)
-    assert taken in twins.run("resource", "rename", "web/disk", "server", status=2)
+    assert taken in twins.run("config", "rename", "resource", "web/disk", "server", status=2)
     assert taken in twins.run("resource", "move-to-group", "wiki/server", "web", status=2)
     assert "did you mean web/server?" in twins.run("resource", "show", "web/sever", status=2)
     twins.run("resource", "delete", "web/server")
@@ -150,8 +150,8 @@ def test_dependencies_and_copies_stay_in_their_group(twins: CommandLine) -> None
 
 
 def test_history_and_properties_tell_the_resources_apart(twins: CommandLine) -> None:
-    twins.run("set", "resource/wiki/server", "restart_threshold=7")
-    assert re.search(r"restart_threshold +7 ", twins.run("properties", "resource", "wiki/server"))
+    twins.run("config", "set", "resource/wiki/server", "restart_threshold=7")
+    assert re.search(r"restart_threshold +7 ", twins.run("config", "show", "resource", "wiki/server"))
     assert "restart_threshold" not in twins.run("resource", "show", "web/server")
     twins.run("resource", "delete", "web/server")
     twins.run("history", "revert", str(twins.world.engine.engine.revision))
@@ -167,7 +167,7 @@ def test_backup_restores_resources_with_the_same_name(twins: CommandLine, tmp_pa
     twins.run("cluster", "backup", "--to", file)
     twins.run("resource", "delete", "web/server")
     twins.run("resource", "create", "server", "--group", "web", *PROGRAM)
-    assert re.search(r"added +resource +web/server", twins.run("cluster", "restore", file, "--preview"))
+    assert re.search(r"added +resource +web/server", twins.run("cluster", "restore", file, "--dry-run"))
     twins.run("cluster", "restore", file, "--yes")
     assert shown(twins, "web/server")["id"] == before
 
@@ -180,7 +180,7 @@ def test_file_has_the_same_name_in_two_groups(line: CommandLine, tmp_path: Path)
     assert "name_ambiguous" in line.run(*apply, f"server/secret_environment={secret}", status=2)
     line.run(*apply, f"wiki/server/secret_environment={secret}")
     assert [shown(line, f"{group}/server")["secrets"] for group in ("web", "wiki")] == [[], ["secret_environment"]]
-    assert "quorate resource set wiki/server --secret-file" in line.run("export")
+    assert "quorate resource set wiki/server --secret-file" in line.run("config", "export")
     assert line.run("diff", "-f", str(file)) == "no differences\n"
     file.write_text(FILE.replace("server: {", "site: {"))
     line.run("apply", "-f", str(file))
@@ -188,7 +188,7 @@ def test_file_has_the_same_name_in_two_groups(line: CommandLine, tmp_path: Path)
 
 
 def test_shell_offers_resources_with_their_groups(twins: CommandLine) -> None:
-    twins.run("resource", "rename", "wiki/disk", "data")
+    twins.run("config", "rename", "resource", "wiki/disk", "data")
     words = {"COMP_WORDS": "quorate resource show ", "COMP_CWORD": "3"}
     environment = {"QUORATE_ROOT": str(twins.root), "_QUORATE_COMPLETE": "bash_complete", **words}
     offered = CliRunner().invoke(main, env=environment, prog_name="quorate").output.replace("plain,", "").split()

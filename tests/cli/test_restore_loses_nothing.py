@@ -43,7 +43,7 @@ groups:
 def backup(line: CommandLine) -> str:
     (line.root / "c.yaml").write_text(FILE)
     line.run("apply", "-f", f"{line.root}/c.yaml")
-    line.run("fault-domain", "create", "south", "--description", "still empty")
+    line.run("cluster", "fault-domain", "create", "south", "--description", "still empty")
     line.do(line.world.put((keys.SPEC_NETWORK + "n", replace(NETWORK, interface_descriptions={3: "port 7"}))))
     line.run("cluster", "backup", "--to", f"{line.root}/b.tar")
     return f"{line.root}/b.tar"
@@ -58,7 +58,9 @@ def new(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
 
 
 def exported(line: CommandLine) -> str:
-    return re.sub(r"(?m)^#.*\n|^  \w+: \{\}\n", "", line.run("export")) + line.run("fault-domain", "export")
+    return re.sub(r"(?m)^#.*\n|^  \w+: \{\}\n", "", line.run("config", "export")) + line.run(
+        "cluster", "fault-domain", "list", "--json"
+    )
 
 
 def test_restore_reads_all_specifications_and_this_test_has_each_reference_to_a_node() -> None:
@@ -71,7 +73,7 @@ def test_restore_reads_all_specifications_and_this_test_has_each_reference_to_a_
 
 
 def test_restore_follows_a_renamed_node(line: CommandLine, backup: str) -> None:
-    line.run("node", "rename", "node3", "far")
+    line.run("config", "rename", "node", "node3", "far")
     wanted = exported(line)
     line.run("node", "set", "far", "labels=ssd,new")
     assert "warning" not in line.run("cluster", "restore", backup, "--yes") + line.printed[-1]
@@ -79,8 +81,8 @@ def test_restore_follows_a_renamed_node(line: CommandLine, backup: str) -> None:
 
 
 def test_new_cluster_gets_every_setting(line: CommandLine, backup: str, new: CommandLine) -> None:
-    new.run("node", "rename", "node1", "far")
-    new.run("node", "rename", "node3", "node1")
+    new.run("config", "rename", "node", "node1", "far")
+    new.run("config", "rename", "node", "node3", "node1")
     new.run("cluster", "restore", backup, "--yes", "--map-node", "node3=far")
     assert exported(new) == exported(line).replace("node3", "far")
     assert new.world.view.networks["n"].record.interface_descriptions == {1: "port 7"}
@@ -90,8 +92,8 @@ def test_restore_names_what_it_leaves_out(line: CommandLine, backup: str, new: C
     line.run("node", "set", "node2", "weight=0")
     line.do(line.world.put((keys.SPEC_QUORUM, QuorumSpec(dynamic_votes=False, lower_priority_node=1))))
     line.run("cluster", "backup", "--to", backup)
-    new.run("node", "rename", "node3", "far")
-    new.run("cluster", "restore", backup, "--preview", "--json", status=2)
+    new.run("config", "rename", "node", "node3", "far")
+    new.run("cluster", "restore", backup, "--dry-run", "--json", status=2)
     problems = {one["where"]: one for one in json.loads(new.printed[-1])["problems"]}
     assert problems.keys() >= {"db/server.never_primary_nodes", "db/server.asynchronous_nodes", "users"}
     assert "labels" in problems["node3"]["what"]
@@ -108,5 +110,5 @@ def test_restore_takes_no_label_that_a_running_group_needs(line: CommandLine, ba
 
 def test_backup_from_before_the_first_fault_domain_has_none(line: CommandLine) -> None:
     line.run("cluster", "backup", "--to", f"{line.root}/b.tar")
-    line.run("fault-domain", "create", "south")
+    line.run("cluster", "fault-domain", "create", "south")
     assert "removed  fault_domain south" in line.run("cluster", "restore", f"{line.root}/b.tar", "--yes")

@@ -139,8 +139,8 @@ def test_status_command_ends_quietly_if_nobody_reads_its_output(line: CommandLin
 
 LISTING = "import atexit, sys; atexit.register(lambda: print(*sys.modules, file=sys.stderr)); " + START
 EVERYDAY = (
-    *("status --check", "group show web", "group set web priority=2000 --preview", "group move web --preview"),
-    *("group list web", "resource show site", "resource set site restart_threshold=2 --preview"),
+    *("status --check", "group show web", "group set web priority=2000 --dry-run", "group move web --dry-run"),
+    *("group list web", "resource show site", "resource set site restart_threshold=2 --dry-run"),
     *("node show node1", "explain group web", "history list", "incident list"),
 )
 LIBRARIES = {"quorate", "click", "msgspec", "typing_extensions"}

@@ -49,7 +49,7 @@ def test_archive_has_the_journal_of_the_sentinel(
     entries = [{"__REALTIME_TIMESTAMP": f"{began_us + n}", "MESSAGE": one} for n, one in enumerate(messages)]
     program.with_suffix(".json").write_text(json.dumps(entries))
     monkeypatch.setenv("PATH", f"{program.parent}:{os.environ['PATH']}")
-    line.run("support-bundle", "--to", str(line.root / "found.tar.gz"))
+    line.run("cluster", "support-bundle", "--to", str(line.root / "found.tar.gz"))
     content = content_of(line.root / "found.tar.gz")
     journal = content["node1/logs/journal.log"].splitlines()
     assert [one.partition("Z ")[2] for one in journal[:5101]] == [
@@ -87,7 +87,7 @@ def test_archive_lists_its_content_has_a_timeline_and_no_secrets(line: CommandLi
     old = json.dumps({"timestamp": "2020-01-15T08:00:00Z", "event": "old", "detail": "y" * 200}) + "\n"
     (logs / "sentinel.log").write_text(old * 30_000)
     target = line.root / "found.tar.gz"
-    told = json.loads(line.run("support-bundle", "--to", str(target), "--json"))
+    told = json.loads(line.run("cluster", "support-bundle", "--to", str(target), "--json"))
     content = content_of(target)
     assert sorted(content) == told["files"]
     assert {"README.txt", "cluster/cluster.json", "node1/memory.txt", "node1/logs/service.log"} <= content.keys()
@@ -98,4 +98,4 @@ def test_archive_lists_its_content_has_a_timeline_and_no_secrets(line: CommandLi
     assert not [name for name, text in content.items() if SECRET in text or "\nabc\n" in text or text == "abc"]
     assert 0 < len(content["node1/logs/sentinel.log"]) < len(old) * 15_000, "the oldest lines are left out"
     assert target.stat().st_mode & 0o077 == 0
-    assert "cannot be written" in line.run("support-bundle", "--to", str(target), status=2)
+    assert "cannot be written" in line.run("cluster", "support-bundle", "--to", str(target), status=2)

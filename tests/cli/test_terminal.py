@@ -66,14 +66,14 @@ def test_every_help_text_is_shown_on_a_terminal_without_unicode() -> None:
 
 def test_problems_and_views_are_shown_on_a_terminal_without_unicode(line: CommandLine) -> None:
     assert "  -> " in line.run("group", "show", "nothing", status=2, charset="iso-8859-1")
-    for words in (("status",), ("network", "matrix"), ("explain", "group", "web"), ("quorum", "show")):
+    for words in (("status",), ("network", "list", "--matrix"), ("explain", "group", "web"), ("quorum", "show")):
         line.run(*words, charset="iso-8859-1")
 
 
 def test_output_is_only_ascii_in_the_c_locale(tmp_path: Path) -> None:
     environment = {**os.environ, "QUORATE_ROOT": str(tmp_path), "LC_ALL": "C"}
     told = subprocess.run(
-        [sys.executable, "-m", "quorate", "cluster", "show-copy"],
+        [sys.executable, "-m", "quorate", "cluster", "show-snapshot"],
         capture_output=True, env=environment, check=False, timeout=240,
     )  # fmt: skip
     assert (told.returncode, told.stdout) == (2, b"")

@@ -104,8 +104,8 @@ def test_wrong_amount_is_refused_with_examples(line: CommandLine) -> None:
 
 def test_names_and_numbers_of_wsfc_are_shown_only_on_request(line: CommandLine) -> None:
     line.run("group", "create", "web", "FailoverPeriod=3")
-    assert not re.search(r"FailoverPeriod|4294967295", line.run("properties", "group", "web"))
-    assert re.search(r"4294967295 .* FailoverThreshold", line.run("properties", "group", "web", "--wsfc"))
+    assert not re.search(r"FailoverPeriod|4294967295", line.run("config", "show", "group", "web"))
+    assert re.search(r"4294967295 .* FailoverThreshold", line.run("config", "show", "group", "web", "--wsfc"))
 
 
 def test_file_with_units_starts_and_stops_its_group(line: CommandLine, tmp_path: Path) -> None:
@@ -117,8 +117,8 @@ def test_file_with_units_starts_and_stops_its_group(line: CommandLine, tmp_path:
     line.run("apply", "-f", str(file))
     assert desired() == "online"
     assert line.run("diff", "-f", str(file)) == "no differences\n"
-    assert "state:" not in line.run("export")
-    assert "  web:\n    state: online\n" in line.run("export", "--states")
+    assert "state:" not in line.run("config", "export")
+    assert "  web:\n    state: online\n" in line.run("config", "export", "--states")
     file.write_text(FILE.replace("state: online", ""))
     assert line.run("diff", "-f", str(file)) == "no differences\n"
     file.write_text(FILE.replace("online", "offline"))

@@ -20,7 +20,7 @@ CODES = {
     "token create --valid-for 24": "amount_too_fine",
     "group stop web --timeout 2h": "amount_range",
     "cluster start": "force_quorum_missing",
-    "group destroy web": "group_deletion_not_confirmed",
+    "group delete --stop web": "group_deletion_not_confirmed",
     "cluster create a --node-name n --network a=1 --network a=2": "name_given_twice",
     "set priority=1": "no_object_given",
     "cluster create a --node-name n --port api=x": "number_form",
@@ -30,10 +30,10 @@ CODES = {
     "resource copy a b --call x": "pair_form",
     "fence create pdu --agent a --secret-file a=/dev/null": "secret_file_empty",
     "fence create pdu --agent a --secret-file a=/nowhere": "file_not_readable",
-    "group-set create a --count x": "startup_count_form",
+    "cluster group-set create a --count x": "startup_count_form",
     "node join --node-name n": "token_not_given_once",
-    "type check postgresql --lab --write true": "type_check_needs_clients",
-    "type check redis --lab --write true --read true": "property_required",
+    "resource type check postgresql --lab --write true": "type_check_needs_clients",
+    "resource type check redis --lab --write true --read true": "property_required",
     "node list x": "usage",
     "group move web --to": "option_form",
     "group list --json=1": "option_form",
@@ -82,7 +82,7 @@ def test_misspelt_command_or_option_is_answered_with_the_most_similar_name() -> 
           → did you mean quorate group?
         """
     ).replace("quorate has", "main has")
-    assert "did you mean --preview?" in shown("group", "start", "web", "--previw")
+    assert "did you mean --dry-run?" in shown("group", "start", "web", "--previw")
 
 
 def test_all_wrong_pairs_of_an_option_are_reported_at_once() -> None:
@@ -90,7 +90,7 @@ def test_all_wrong_pairs_of_an_option_are_reported_at_once() -> None:
     assert CliRunner().invoke(main, words).stderr.count("[pair_form]") == 2
 
 
-@pytest.mark.parametrize("words", ["lab status", "lab power-off 1"])
+@pytest.mark.parametrize("words", ["lab status", "lab power off 1"])
 def test_lab_problem_has_a_code_and_exit_status_1(words: str, tmp_path: Path) -> None:
     shown = CliRunner().invoke(main, words.split(), env={"QUORATE_LAB": str(tmp_path / "none")})
     assert shown.exit_code == 1

@@ -375,7 +375,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"try another node: quorate group move {G} --to {N}": lambda t, g, n: replace(t, group=g).may_run(n),
     r"quorate node resume {N}": lambda t, n: t.asked(n) in {"paused", "drained"},
     r"quorate node maintenance {N} --off": lambda t, n: t.times("maintained", n),
-    r"quorate what-if node-loss {N}": lambda t, n: t.is_up(n),
+    r"quorate what-if --node-loss {N}": lambda t, n: t.is_up(n),
     r"quorate (?:explain group|group start|group move) {G}": lambda t, g: g == t.group or t.is_served(g) is False,
     r"(?:add node|install the systemd unit \S+ on node) {N}": lambda t, n: not t.may_run(n),
     r"the cluster (?:tries again|restarts it) at ([\d:]{8})": lambda t, clock: t.is_next_try(clock),

@@ -1,4 +1,4 @@
-"""How the kit for types (`quorate type check`) runs each built-in type and each family of types.
+"""How the kit for types (`quorate resource type check`) runs each built-in type and each family of types.
 
 A test compares `CASES` with the tables `BUILT_IN` and `FAMILIES`, so a new type cannot be left out.
 """

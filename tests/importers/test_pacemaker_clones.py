@@ -121,4 +121,4 @@ def test_cluster_accepts_copies_checks_and_the_addresses_of_clouds(tmp_path: Pat
     }
     (tmp_path / "imported.yaml").write_text(result.imported.text)
     with command_line(tmp_path) as cli:
-        cli.run("apply", "-f", str(tmp_path / "imported.yaml"), "--preview")
+        cli.run("apply", "-f", str(tmp_path / "imported.yaml"), "--dry-run")

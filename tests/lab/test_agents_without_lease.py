@@ -23,7 +23,7 @@ OTHER_SYMLINK = ("heartbeat:symlink", f"link={LINK}-2", "target=/etc/hostname")
 def agent(cluster: Cluster, node: str, *words: str) -> Iterator[None]:
     cluster.scenario.cli(node, "add", f"on-{node}", "--agent", *words, "--preferred", node)
     yield
-    cluster.scenario.cli(node, "group", "destroy", f"on-{node}", "--yes")
+    cluster.scenario.cli(node, "group", "delete", "--stop", f"on-{node}", "--yes")
 
 
 @contextlib.contextmanager
@@ -108,4 +108,4 @@ def test_running_agent_learns_of_a_disk_in_another_group(three_machines: Cluster
         settings = ("--set", "device=server:/export", "--set", "mount_point=/srv/files", "--set", "file_system=nfs")
         cluster.scenario.cli(1, "resource", "create", "mount", "--group", "files", "--type", "file_system", *settings)
         until("its stop is no proof by itself any more", lambda: not holders(cluster, is_without_disk))
-        cluster.scenario.cli(1, "group", "destroy", "files", "--yes")
+        cluster.scenario.cli(1, "group", "delete", "--stop", "files", "--yes")

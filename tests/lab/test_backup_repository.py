@@ -47,7 +47,7 @@ def scenario() -> Iterator[Scenario]:
 
 
 def test_restore_on_a_standby_after_a_rehearsal_has_all_rows_of_production(scenario: Scenario) -> None:
-    print(run_long(scenario.lab, "postgresql", "verify", "db"))
+    print(run_long(scenario.lab, "postgresql", "backup", "--verify", "db"))
     create(scenario, "trial", f"data_folder={PARENT}/trial", "port=5433")
     print(run_long(scenario.lab, *RESTORE, "trial"))
     spoil = "psql -h 127.0.0.1 -p 5433 -U postgres -c 'UPDATE written SET number = 666' -c 'SELECT pg_switch_wal()'"
@@ -64,7 +64,7 @@ def test_mount_point_and_mistyped_option_are_refused_before_anything_changes(sce
     node, started = owner(scenario), "SELECT pg_postmaster_start_time()"
     before = sql(scenario, node, started)
     shell(scenario, node, f"mount --bind {DATA} {DATA}")
-    for more in (["--preview"], []):
+    for more in (["--dry-run"], []):
         with pytest.raises(LabError, match=r"is\s+a\s+mount\s+point"):
             scenario.cli(1, *RESTORE, "db", *more)
     shell(scenario, node, f"umount --lazy {DATA}")
@@ -90,7 +90,10 @@ def test_rehearsal_leaves_a_new_tablespace_of_production_alone() -> None:
         shell(made, "node1", f"install -d -o postgres {PARENT} {PARENT}/space {SHARED_POINT}/backups")
 
         def backups() -> list[str]:
-            return [one["name"] for one in json.loads(made.cli(1, "postgresql", "backups", "db", "--json"))["backups"]]
+            return [
+                one["name"]
+                for one in json.loads(made.cli(1, "postgresql", "backup", "--list", "db", "--json"))["backups"]
+            ]
 
         create(made, "db", f"data_folder={DATA}")
         made.until("a backup", lambda: bool(backups()), 120)

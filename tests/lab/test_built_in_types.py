@@ -1,4 +1,4 @@
-"""Every built-in type, and one type of each family, passes the checks of `quorate type check --lab`."""
+"""Every built-in type, and one type of each family, passes the checks of `quorate resource type check --lab`."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_replicated_type_passes_the_kit_with_each_kind_of_failure(
     monkeypatch.delenv(FOLDER_ENVIRONMENT, raising=False)
     clients = BY_TYPE[name].clients
     assert clients is not None
-    words = ("type", "check", name, "--lab", "--json", "--write", clients.write, "--read", clients.read)
+    words = ("resource", "type", "check", name, "--lab", "--json", "--write", clients.write, "--read", clients.read)
     done = subprocess.run((*PROGRAM, *words, *options_of(name, tmp_path)), capture_output=True, text=True, check=False)
     print(done.stdout)
     assert done.returncode == 0, done.stderr

@@ -1,4 +1,4 @@
-"""`quorate type check --lab` with PostgreSQL: whole clusters fail in many ways, while clients write.
+"""`quorate resource type check --lab` with PostgreSQL: whole clusters fail in many ways, while clients write.
 
 Each run of the soak draws other failures. For hundreds of them at once, use the command with `--rounds`.
 """
@@ -62,7 +62,18 @@ def test_check_notices_a_type_that_acknowledges_too_early(tmp_path: Path) -> Non
 def test_interrupted_check_removes_its_machines_and_prints_no_traceback() -> None:
     labs = default_folder("type-")
     before = set(labs.parent.glob(f"{labs.name}*"))
-    words = ("type", "check", "postgresql", "--lab", "--write", COMMANDS.write, "--read", COMMANDS.read, *OPTIONS)
+    words = (
+        "resource",
+        "type",
+        "check",
+        "postgresql",
+        "--lab",
+        "--write",
+        COMMANDS.write,
+        "--read",
+        COMMANDS.read,
+        *OPTIONS,
+    )
     with subprocess.Popen((*PROGRAM, *words), stderr=subprocess.PIPE, text=True, start_new_session=True) as check:
         assert check.stderr is not None
         assert any(line.startswith("2 of ") for line in check.stderr)

@@ -24,20 +24,20 @@ def needing(cluster: Cluster, target: str = "", *options: str) -> Iterator[float
     cli, client = cluster.scenario.cli, cluster.lab.machine("client")
     target = target or f"ping://{client.networks[0].address(client.host)}"
     with under_watch(cluster):
-        cli(1, "check", "create", "needed", target, "--interval", "500ms", "--time-limit", "1s", *options)
+        cli(1, "node", "check", "create", "needed", target, "--interval", "500ms", "--check-timeout", "1s", *options)
         try:
             cli(1, "group", "set", GROUP, "needs_checks=needed")
             until_results(cluster, "passed", *NODES)
             yield boot_time_s()
         finally:
             cli(1, "group", "set", GROUP, "needs_checks=")
-            cli(1, "check", "delete", "needed")
+            cli(1, "node", "check", "delete", "needed")
             find_gateway(cluster, *NODES)
 
 
 def until_results(cluster: Cluster, state: str, *nodes: str) -> None:
     def holds() -> bool:
-        results = cluster.read_json("node1", "check", "show", "needed")["nodes"]
+        results = cluster.read_json("node1", "node", "check", "list", "needed")["nodes"]
         assert isinstance(results, list)
         return all(one["state"] == state for one in results if one["node"] in nodes)
 

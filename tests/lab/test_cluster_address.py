@@ -55,10 +55,10 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
 
     with under_watch(cluster):
         quorate(f"cluster set address={FORMER_ADDRESS} --wait")
-        quorate("group destroy cluster --yes")
+        quorate("group delete --stop cluster --yes")
         quorate(f"cluster set address={FORMER_ADDRESS} --wait")  # the group has its former id again
         quorate(f"cluster set address={ADDRESS} --wait")
-        quorate(f"user certificate ann --role viewer --folder {profile}")
+        quorate(f"user certificate ann --role viewer --directory {profile}")
         cluster.scenario.until("the client is answered", lambda: bool(answered_by()))
         owner = answered_by()
         files = f"--cacert {profile}/node-ca.pem --cert {profile}/client.pem --key {profile}/client.key"
@@ -70,7 +70,7 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
         assert ADDRESS not in cluster.execute(owner, "ip", "address")
         cluster.lab.heal()
         cluster.until_state(owner, "up", cluster.others(owner)[0])
-        quorate("group destroy cluster --yes")
+        quorate("group delete --stop cluster --yes")
 
 
 def test_validation_does_not_probe_service_addresses_because_their_next_owner_would_fail(cluster: Cluster) -> None:
@@ -101,4 +101,4 @@ def test_routed_address_and_probe_port_move_although_the_cloud_fails(cluster: Cl
     assert places() == [(False, False), (True, True)]
     cluster.scenario.until("node3 uses its own value", lambda: "inside" not in quorate("explain resource front/cloud"))
     quorate("group stop front --wait")
-    quorate("group destroy front --yes")
+    quorate("group delete --stop front --yes")

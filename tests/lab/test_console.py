@@ -45,7 +45,7 @@ def test_person_signs_in_with_a_link_or_a_password_and_sees_the_cluster(two_node
         password.write_text(PASSWORD)
         quorate_output(two_nodes, 1, "user", "password", "ann", "--role", "viewer", "--password-file", str(password))
         assert browser.post("/sign-in", data={"name": "ann", "password": PASSWORD}, headers=own).status_code == 303
-        assert "ann" in quorate_output(two_nodes, 2, "user", "sessions")
+        assert "ann" in quorate_output(two_nodes, 2, "user", "list", "--sessions")
         os.kill(process_of(two_nodes), signal.SIGKILL)
         until("the console runs again", lambda: _answers(browser), LIMIT_S)
         assert "ann" in browser.get("/").text, "the session outlives the console"

@@ -16,7 +16,7 @@ def test_stopped_copy_is_replaced_and_a_group_with_copies_can_run_once_again(thr
     def running() -> list[str]:
         return [node for node in NODES if three_machines.execute(node, "sh", "-c", "pgrep -xf '/bin/sleep 4343' || :")]
 
-    cli(1, "add", "twins", "--program", "/bin/sleep 4343", "user=nobody", "--copies", "2", "--no-start")
+    cli(1, "add", "twins", "--program", "/bin/sleep 4343", "user=nobody", "--instances", "2", "--no-start")
     try:
         cli(1, "group", "start", "twins")
         until("two copies run", lambda: len(running()) == 2)
@@ -29,5 +29,5 @@ def test_stopped_copy_is_replaced_and_a_group_with_copies_can_run_once_again(thr
             lambda: [three_machines.read_json("node1", "group", "show", "twins")["owner"]] == running(),
         )
     finally:
-        cli(1, "group", "destroy", "twins", "--yes")
+        cli(1, "group", "delete", "--stop", "twins", "--yes")
     assert running() == []

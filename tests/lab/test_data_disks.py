@@ -32,7 +32,7 @@ def cluster(three_machines: Cluster, disks: SharedDisks) -> Iterator[Cluster]:
     quorate_output(three_machines.lab, 3, "group", "start", "first", "--wait")
     yield three_machines
     for group in ("first", "second"):
-        quorate(three_machines.lab, 3, "group", "destroy", group, "--yes")
+        quorate(three_machines.lab, 3, "group", "delete", "--stop", group, "--yes")
     for number in (1, 2):
         disks.detach(number)
 
@@ -50,8 +50,8 @@ def test_disk_is_not_used_a_second_time_under_another_name(cluster: Cluster) -> 
     quorate(cluster.lab, 3, "group", "start", "second", "--wait")
     assert "/run/second" not in cluster.execute("node2", "cat", "/proc/mounts")
     assert "belongs to resource first-disk" in shown(cluster.lab, "resource", "show", "second-disk")["last_failure"]
-    quorate_output(cluster.lab, 3, "group", "destroy", "second", "--yes")
-    words = ("quorum", "set", "node_and_disk_majority", "--device", other_name, "--preview")
+    quorate_output(cluster.lab, 3, "group", "delete", "--stop", "second", "--yes")
+    words = ("quorum", "set", "node_and_disk_majority", "--device", other_name, "--dry-run")
     assert "belongs to resource first-disk" in quorate(cluster.lab, 2, *words).stderr
 
 

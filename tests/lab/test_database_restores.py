@@ -46,14 +46,14 @@ def test_replicas_follow_a_restore_also_one_that_was_down_with_newer_data(scenar
     scenario.lab.power_off("node3")
     restore = ("postgresql", "restore", "db", "--to-time", time, "--node", "node2", "--timeout", "2min")
     print(run_long(scenario.lab, "postgresql", "backup", "db"))  # it also archives the second row
-    assert "would restore backup" in scenario.cli(1, *restore, "--preview")
+    assert "would restore backup" in scenario.cli(1, *restore, "--dry-run")
     assert shell(scenario, "node2", f"ls {PARENT}") == "data"
     print(run_long(scenario.lab, *restore, "--yes", "--reason", "row 2 is wrong"))
     assert (owner(scenario), sql(scenario, "node2", ROWS)) == ("node2", "1")
     sql(scenario, "node2", "INSERT INTO written VALUES (3)")
     scenario.lab.power_on("node3")
     check_rows(scenario, "1 3", backups=3)
-    print(scenario.cli(1, "postgresql", "backups", "db"))
+    print(scenario.cli(1, "postgresql", "backup", "--list", "db"))
     assert "row 2 is wrong" in scenario.cli(1, "history", "list")
     scenario.cli(1, "group", "move", "db", "--to", "node3", *WAIT)
     check_rows(scenario, "1 3")
@@ -71,7 +71,7 @@ def test_older_copy_in_the_data_folder_stays_if_a_person_adopts_it(scenario: Sce
     scenario.cli(1, "group", "stop", "db", *WAIT)
     shell(scenario, node, f"mv {DATA} {PARENT}/newer && mv {PARENT}/cold {DATA}")
     with pytest.raises(LabError, match="has no database"):
-        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--folder", f"{DATA}.wrong", "--yes")
+        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--directory", f"{DATA}.wrong", "--yes")
     scenario.cli(1, "replica", "adopt", "db", "--node", node, "--yes")
     scenario.cli(1, "group", "start", "db", *WAIT)
     check_rows(scenario, rows)
@@ -102,7 +102,7 @@ def test_major_upgrade_of_the_manual_works_and_so_does_the_way_back(scenario: Sc
     for programs, version in ((new, "17"), (old, "15")):
         newest = f"ls -d {DATA}.new || ls -vd {DATA}.replaced-* | tail -n 1"
         scenario.cli(1, "resource", "set", "db/server", f"program_folder={programs}")
-        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--folder", shell(scenario, node, newest), "--yes")
+        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--directory", shell(scenario, node, newest), "--yes")
         scenario.cli(1, "group", "start", "db", *WAIT)
         check_rows(scenario, rows)
         assert {sql(scenario, one, "SHOW server_version")[:2] for one in NODES} == {version}

@@ -29,7 +29,7 @@ def test_isolated_node_returns_by_itself_after_its_group_has_moved(three_machine
         ("succeeded", ["web"]),
         ("succeeded", ["web"]),
     ]
-    found = cluster.read_json("node1", "availability")["groups"]
+    found = cluster.read_json("node1", "group", "availability")["groups"]
     assert isinstance(found, list)
     causes = {one["cause"]: one["total_s"] for one in found[0]["interruptions"]}
     assert causes.keys() >= {"node_failure", "resource_failure"}

@@ -44,8 +44,8 @@ def test_machine_of_a_running_node_reports_its_state_and_cannot_be_cleaned_up(la
 
 def test_cluster_and_node_can_be_renamed_while_groups_run(lab: Lab) -> None:
     run_program(lab, "app", "/bin/sleep 86396.5", "--preferred", "node2")
-    quorate_output(lab, 1, "node", "rename", "node2", "annex")
-    quorate_output(lab, 1, "cluster", "rename", "omega")
+    quorate_output(lab, 1, "config", "rename", "node", "node2", "annex")
+    quorate_output(lab, 1, "config", "rename", "cluster", "omega")
     assert node_states(lab) == {"node1": "up", "annex": "up"}
     told = json.loads(quorate_output(lab, 2, "status", "--json"))
     assert (told["name"], told["as_of"]["answered_by"], told["groups"][0]["owner"]) == ("omega", "annex", "annex")

@@ -270,7 +270,7 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         cluster.scenario.cli("node1", "group", "set", GROUP, "description=after")  # the database accepts changes
         until_told(cluster, "database_went_back", "node1")  # every node knows it, so it becomes an alert
         (kept,) = state(cluster, "node2").glob("copy-r*.tar")
-        preview = ("cluster", "restore", f"/var/lib/quorate/{kept.name}", "--preview", "--force")
+        preview = ("cluster", "restore", f"/var/lib/quorate/{kept.name}", "--dry-run", "--force")
         assert GROUP in cluster.scenario.cli("node2", *preview), "what only node2 knew can be seen"
         cluster.scenario.cli("node1", "node", "rebuild-member", "node2", "--wait")
         for node in NODES:

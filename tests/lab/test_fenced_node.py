@@ -69,10 +69,10 @@ def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab
     node = shown(lab, "node", "show", "node3")
     assert (node["proof"], str(node["attestation"]).startswith("fenced by pdu")) == ("fenced", True)
     assert (short / "7").read_text() == "off"
-    until("the call is written down", lambda: bool(shown(lab, "fence", "show", "pdu").get("history")), LIMIT_S)
-    page = quorate(lab, 1, "fence", "show", "pdu").stdout
+    until("the call is written down", lambda: bool(shown(lab, "fence", "list", "pdu").get("history")), LIMIT_S)
+    page = quorate(lab, 1, "fence", "list", "pdu").stdout
     assert "hidden" not in page
     assert "(set)" in page
-    history = shown(lab, "fence", "show", "pdu")["history"]
+    history = shown(lab, "fence", "list", "pdu")["history"]
     assert [call["succeeded"] for call in history] == [True]
     assert history[0]["duration_ms"] < WIDE.declaration_wait_s * 1000

@@ -80,7 +80,7 @@ def test_new_network_with_only_ipv6_is_found_while_the_cluster_runs(cluster: Clu
 
 def measured(cluster: Cluster, network: str) -> int:
     """Return how many paths of a network have a measured round trip."""
-    paths = cluster.read_json("node2", "network", "matrix")["paths"]
+    paths = cluster.read_json("node2", "network", "list", "--matrix")["paths"]
     assert isinstance(paths, list)
     return len([path for path in paths if path["network"] == network and path["heard"] and path["round_trip_us"] > 0])
 

@@ -62,7 +62,7 @@ def lab() -> Iterator[Lab]:
         recipe = PAGE.partition("Then run on any node:\n\n")[2].partition("\n\n")[0]
         for line in recipe.replace("192.0.2.10", ADDRESS).replace("192.0.2.1", gateway).splitlines():
             quorate_output(made, 1, *shlex.split(line)[1:])
-        until("the check has passed", lambda: "node3" in quorate_output(made, 1, "check", "list"), LIMIT_S)
+        until("the check has passed", lambda: "node3" in quorate_output(made, 1, "node", "check", "list"), LIMIT_S)
         yield made
 
 

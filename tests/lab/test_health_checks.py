@@ -22,7 +22,7 @@ GROUP = "checked"
 @pytest.fixture
 def lab(two_nodes: Lab) -> Iterator[Lab]:
     with contextlib.ExitStack() as afterwards:
-        afterwards.callback(quorate, two_nodes, 1, "group", "destroy", GROUP, "--yes")
+        afterwards.callback(quorate, two_nodes, 1, "group", "delete", "--stop", GROUP, "--yes")
         run_program(two_nodes, GROUP, "/bin/sleep 86393.5", "--preferred", "node1,node2", resource="served")
         yield two_nodes
 

@@ -49,9 +49,11 @@ def test_only_requests_to_the_outside_use_a_proxy_and_checks_have_no_priority(mo
             assert "unchosen" not in environment, role
             assert (":3128" in environment) == (role != "etcd")
 
-        quorate_output(lab, 1, "check", "create", "own", f"command:/bin/sh -c '{SHOW_SELF}'", "--user", "nobody")
-        until("the check has run", lambda: "status 1" in str(shown(lab, "check", "show", "own")))
-        assert "nobody 0 0 tools" in str(shown(lab, "check", "show", "own"))
+        quorate_output(
+            lab, 1, "node", "check", "create", "own", f"command:/bin/sh -c '{SHOW_SELF}'", "--user", "nobody"
+        )
+        until("the check has run", lambda: "status 1" in str(shown(lab, "node", "check", "list", "own")))
+        assert "nobody 0 0 tools" in str(shown(lab, "node", "check", "list", "own"))
 
         quorate_output(lab, 1, "alert", "create", "chat", "--webhook", "https://chat.invalid/7")
         assert "403" in quorate(lab, 1, "alert", "test", "chat").stdout

@@ -39,7 +39,9 @@ def test_node_that_was_off_and_administrator_reconnect_after_keys_are_replaced(l
     until("four nodes vote", lambda: len(voters_up(lab)) == 4, LIMIT_S)
     profiles = tmp_path / ".config/quorate/profiles"
     profiles.mkdir(parents=True)
-    quorate_output(lab, 1, "user", "certificate", "ann", "--role", "administrator", "--folder", str(profiles / "lab"))
+    quorate_output(
+        lab, 1, "user", "certificate", "ann", "--role", "administrator", "--directory", str(profiles / "lab")
+    )
     assert from_outside(tmp_path) == 0
     accepted = [lab.folder / f"node{n}/root/var/lib/quorate/pki/node-ca.pem" for n in (1, 2, 4)]
     former = accepted[0].read_text()

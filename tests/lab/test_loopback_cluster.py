@@ -87,7 +87,7 @@ def test_group_starts_on_its_preferred_node_and_moves_on_request(lab: Lab) -> No
     assert len(sleepers(lab, 1)) == 1
     quorate_output(lab, 1, "group", "move", "app", "--to", "node2", "--wait")
     assert (len(sleepers(lab, 1)), len(sleepers(lab, 2))) == (0, 1)
-    assert "is away for about" in quorate_output(lab, 1, "group", "move", "app", "--preview")
+    assert "is away for about" in quorate_output(lab, 1, "group", "move", "app", "--dry-run")
     result = "group app moved from node1 to node2 in "
     until("the history has the result", lambda: result in quorate_output(lab, 1, "history", "list"))
     group = json.loads(quorate_output(lab, 1, "group", "show", "app", "--json"))
@@ -103,7 +103,7 @@ def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
     quorate_output(lab, 2, "group", "create", "new")
     until("it has an owner", lambda: new()["owner"] in {"node1", "node2"}, LIMIT_S)
     assert (new()["state"], new()["resources"]) == ("offline", [])
-    listed = json.loads(quorate_output(lab, 1, "properties", "group", "new", "--json"))["objects"][0]["properties"]
+    listed = json.loads(quorate_output(lab, 1, "config", "show", "group", "new", "--json"))["objects"][0]["properties"]
     assert [one["value"] for one in listed if one["alias"] == "GroupType"] == [9999]
     quorate_output(lab, 1, "group", "delete", "new")
 
@@ -188,7 +188,7 @@ def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab
     quorate_output(lab, 1, "group", "start", "bad")
     until("it has failed", lambda: state("bad") == "failed", LIMIT_S)
     until("the other group is online", lambda: len(sleepers(lab, 1)) == 1 and state("app") == "online", LIMIT_S)
-    quorate_output(lab, 1, "group", "destroy", "bad", "--yes")
+    quorate_output(lab, 1, "group", "delete", "--stop", "bad", "--yes")
 
 
 @variant
@@ -231,9 +231,9 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
     quorate_output(lab, 1, "resource", "create", "p", "--group", "one", *A_PROGRAM,
          "--set", "command_line=/bin/sleep 86398")  # fmt: skip
     quorate_output(lab, 1, "group", "start", "one", "--to", "node1", "--wait")
-    quorate_output(lab, 1, "resource", "rename", "r", "s")
-    quorate_output(lab, 1, "resource", "add-dependency", "s", "p")
-    quorate_output(lab, 1, "resource", "remove-dependency", "s", "p")
+    quorate_output(lab, 1, "config", "rename", "resource", "r", "s")
+    quorate_output(lab, 1, "resource", "depends-on", "s", "p")
+    quorate_output(lab, 1, "resource", "depends-on", "--remove", "s", "p")
     quorate_output(lab, 1, "group", "stop", "one", "--wait")
     quorate_output(lab, 1, "group", "move", "two", "--to", "node1", "--wait")
     quorate_output(lab, 1, "resource", "move-to-group", "s", "two")
@@ -244,7 +244,7 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
     logged = (lab.folder / "node1/root/var/log/quorate/service.log").read_text().splitlines()
     (line,) = [json.loads(line) for line in logged if "heard: joining two" in line]
     assert (line["resource_name"], line["type"]) == ("s", "misbehaving_types:HearsEverything")
-    quorate_output(lab, 1, "group", "destroy", "one", "--yes")
+    quorate_output(lab, 1, "group", "delete", "--stop", "one", "--yes")
     quorate_output(lab, 1, "group", "delete", "two")
 
 
@@ -265,7 +265,7 @@ def test_explain_names_the_limit_that_a_program_reached_or_no_node_can_enforce(l
             return any(words in quorate_output(lab, 1, "explain", "resource", name) for words in ends)
 
         until(f"{limit} is told", told, LIMIT_S)
-    quorate_output(lab, 1, "group", "destroy", "small", "--yes")
+    quorate_output(lab, 1, "group", "delete", "--stop", "small", "--yes")
 
 
 @variant
@@ -361,5 +361,5 @@ def test_groups_and_resources_keep_their_state_when_the_whole_cluster_restarts(
     group = json.loads(quorate_output(lab, 1, "group", "show", "app", "--json"))
     assert {one["name"]: one["state"] for one in group["resources"]} == {"sleeper": "online", "helper": "offline"}
     assert sleepers(lab, 1, HELPER) + sleepers(lab, 2, HELPER) == []
-    listed = json.loads(quorate_output(lab, 1, "properties", "group", idle, "--json"))["objects"][0]["properties"]
+    listed = json.loads(quorate_output(lab, 1, "config", "show", "group", idle, "--json"))["objects"][0]["properties"]
     assert {one["name"]: one["value"] for one in listed if one["name"] in kept} == kept

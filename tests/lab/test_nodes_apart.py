@@ -75,7 +75,7 @@ def paces(lab: Lab) -> dict[str, tuple[int, int, list[str]]]:
 
 def silence_limits(lab: Lab) -> dict[tuple[str, str], tuple[str, int]]:
     """Return the reach and the silence limit of each measured path, by receiver and sender."""
-    paths = good(lab, 1, "network", "matrix")["paths"]
+    paths = good(lab, 1, "network", "list", "--matrix")["paths"]
     return {(p["hearer"], p["sender"]): (p["distance"], p["silence_limit_ms"]) for p in paths if p["heard"]}
 
 

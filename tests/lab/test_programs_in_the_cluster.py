@@ -98,7 +98,7 @@ def test_example_of_the_page_goes_on_counting_after_a_restart_of_the_service_and
     (stopped,) = numbers(cluster, "stopped at")
     assert stopped > 1
     assert numbers(cluster, "the next number is") == [1, stopped + 1]
-    cluster.scenario.cli(1, "group", "destroy", "count", "--yes")
+    cluster.scenario.cli(1, "group", "delete", "--stop", "count", "--yes")
 
 
 @pytest.fixture
@@ -128,7 +128,7 @@ def test_redis_is_promoted_by_its_agent(three_machines: Cluster, redis_folder: P
         cli(1, "group", "move", "cache", "--wait")
         assert owner(cluster, "cache") != first
     assert "role:master" in call(cluster, owner(cluster, "cache"), "redis-cli", "info", "replication")
-    cli(1, "group", "destroy", "cache", "--yes")
+    cli(1, "group", "delete", "--stop", "cache", "--yes")
 
 
 @pytest.mark.shows("scheduled_job")
@@ -144,7 +144,7 @@ def test_interrupted_run_of_a_job_is_repeated_on_the_next_owner_and_both_runs_ar
     cli(1, "group", "start", "jobs", "--wait")
 
     def runs() -> list[dict[str, Any]]:
-        found: list[dict[str, Any]] = json.loads(cli(1, "history", "runs", "nightly", "--json"))["runs"]
+        found: list[dict[str, Any]] = json.loads(cli(1, "logs", "--runs", "nightly", "--json"))["runs"]
         return found
 
     cluster.scenario.until("the job runs", lambda: [run["state"] for run in runs()] == ["running"])
@@ -153,4 +153,4 @@ def test_interrupted_run_of_a_job_is_repeated_on_the_next_owner_and_both_runs_ar
     repeated, interrupted = runs()
     assert (repeated["cause"], repeated["due_at"]) == ("repeated", interrupted["due_at"])
     assert repeated["node"] != interrupted["node"]
-    cli(1, "group", "destroy", "jobs", "--yes")
+    cli(1, "group", "delete", "--stop", "jobs", "--yes")

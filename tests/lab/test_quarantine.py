@@ -51,7 +51,7 @@ def test_node_that_fails_too_often_is_quarantined_until_an_operator_clears_it(la
     problems = shown(lab, "status")["problems"]
     (told,) = [problem for problem in problems if problem["code"] == "node_quarantined"]
     assert "failed 2 times within an hour and is in quarantine until" in told["what"]
-    quorate_output(lab, 1, "node", "clear-quarantine", "node3", "--reason", "new power supply")
+    quorate_output(lab, 1, "node", "resume", "--from-quarantine", "node3", "--reason", "new power supply")
     until("it is let in", lambda: state(lab, "node3") == "up", LIMIT_S)
 
 

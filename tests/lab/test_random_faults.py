@@ -326,7 +326,7 @@ def commands() -> Iterator[str]:
         if group.service:
             yield f"{create} {name}-service {group.service} {programs} --depends-on '{needs}'"
         else:
-            yield "add proxy --unit haproxy --copies all"
+            yield "add proxy --unit haproxy --instances all"
             yield f"group set {name} needs_copy_of=proxy"
         yield f"group start {name} --wait"
 

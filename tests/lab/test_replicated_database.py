@@ -56,7 +56,7 @@ def scenario(three_machines: Cluster) -> Iterator[Scenario]:
     yield scenario
     if SHARED.kind == "three_machines":  # the long tests have labs of their own, so the shared cluster is gone then
         for group in ("readers", "db"):
-            scenario.cli(1, "group", "destroy", group, "--yes")
+            scenario.cli(1, "group", "delete", "--stop", group, "--yes")
 
 
 @pytest.mark.shows("postgresql")
@@ -332,7 +332,7 @@ def test_replicas_follow_the_data_of_pg_upgrade_and_the_way_back(scenario: Scena
         shell_on(scenario, node, script)
     for folder in ("new", "replaced-1"):
         scenario.cli(1, "group", "stop", "db", "--wait")
-        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--folder", f"{DISK}/data.{folder}", "--yes")
+        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--directory", f"{DISK}/data.{folder}", "--yes")
         scenario.cli(1, "group", "start", "db", "--wait")
         trial.wait_for_replicas()
         (identity,) = {answer_of(scenario, one, question) for one in ("node1", "node2", "node3")}

@@ -53,4 +53,4 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     wait_for(cluster, "primary", "complete", "complete")
     assert [on(cluster, node, "redis-cli", "get", "a") for node in (1, 2, 3)] == ["1", "1", "1"]
     assert "an OCF agent replicates the changes" in cli(1, "group", "show", "cache")
-    cli(1, "group", "destroy", "cache", "--yes")
+    cli(1, "group", "delete", "--stop", "cache", "--yes")

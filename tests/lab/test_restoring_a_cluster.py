@@ -61,7 +61,7 @@ def test_after_an_authoritative_restore_every_node_has_the_restored_data(lab: La
     assert refused.returncode == 2
     assert "cluster_node_up" in refused.stderr
     assert "restore_needs_group_offline" in refused.stderr
-    seen = quorate_output(lab, 2, "cluster", "restore", str(before), "--preview", "--force")
+    seen = quorate_output(lab, 2, "cluster", "restore", str(before), "--dry-run", "--force")
     assert "removed  group     later" in seen
     quorate_output(lab, 2, "cluster", "restore", str(before), "--force", "--reason", "mistake")
     for number in (1, 2, 3):
@@ -106,9 +106,11 @@ def test_scheduled_backup_is_made_and_a_stopped_node_can_show_its_last_data(lab:
     quorate_output(lab, 1, "cluster", "set", "backup_interval_min=0")
     quorate_output(lab, 1, "group", "create", "kept", "--reason", "for the copy")
     change = json.loads(quorate_output(lab, 2, "history", "list", "--limit", "1", "--json"))["changes"][0]["id"]
-    until("there is a copy of what is now", lambda: "kept" in quorate_output(lab, 3, "cluster", "show-copy"), LIMIT_S)
+    until(
+        "there is a copy of what is now", lambda: "kept" in quorate_output(lab, 3, "cluster", "show-snapshot"), LIMIT_S
+    )
     stop(lab, 3)
-    told = quorate_output(lab, 3, "cluster", "show-copy")
+    told = quorate_output(lab, 3, "cluster", "show-snapshot")
     assert "app" in told
     assert "age" in told
     quorate_output(lab, 2, "history", "revert", change)
@@ -130,7 +132,7 @@ def test_checkpoint_files_are_restored_before_the_resource_starts(lab: Lab, tmp_
     )
     quorate_output(lab, 1, "group", "start", "moving", "--wait")
     until("the program has started", found.exists, LIMIT_S)
-    quorate_output(lab, 2, "resource", "checkpoint", "add", "mover", str(state), "--secret")
+    quorate_output(lab, 2, "resource", "checkpoints", "--add", "mover", str(state), "--secret")
     until("it is saved", lambda: saved_at(lab) != "", LIMIT_S)
     first = saved_at(lab)
     state.write_text("two")
@@ -201,7 +203,7 @@ def test_acknowledged_changes_reach_every_node_and_need_a_majority(
 
 
 def saved_at(lab: Lab) -> str:
-    told = json.loads(quorate_output(lab, 3, "resource", "checkpoint", "list", "mover", "--json"))
+    told = json.loads(quorate_output(lab, 3, "resource", "checkpoints", "mover", "--json"))
     return str(told["checkpoints"][0]["saved_at"])
 
 

@@ -112,7 +112,7 @@ def cluster(routed: Routed) -> Iterator[Routed]:
     routed.lab.heal()
     routed.until_complete()
     routed.quorate("group stop web --wait")
-    routed.quorate("group destroy web --yes")
+    routed.quorate("group delete --stop web --yes")
 
 
 def test_late_request_of_the_previous_owner_is_corrected_and_errors_of_aws_stop_nothing(cluster: Routed) -> None:
@@ -171,7 +171,7 @@ def test_router_follows_the_address_after_a_move_a_cut_and_a_power_loss(cluster:
     address = "192.0.2.12"
     cluster.start_birds("client", "node1")
     cluster.start_frr("node2")
-    cluster.add("web", f"{address} 8001", f"--address {address} --way routed")
+    cluster.add("web", f"{address} 8001", f"--address {address} --mode routed")
     cluster.until_routed_to(address, "node1")
     cluster.quorate("group move web --to node2 --wait")
     cluster.until_routed_to(address, "node2")
@@ -233,7 +233,7 @@ def test_router_sends_nothing_to_a_copy_that_fails_its_health_check_or_a_check_o
     cluster.start_birds("client", *NODES)
     for node in NODES:
         cluster.execute(node, "sh", "-c", "mkdir /run/web && touch /run/web/health /run/uplink")
-    cluster.quorate("check create uplink --user nobody", "command:/usr/bin/test -e /run/uplink")
+    cluster.quorate("node check create uplink --user nobody", "command:/usr/bin/test -e /run/uplink")
     cluster.quorate("group create web copies=all needs_checks=uplink")
     program = f"command_line={sys.executable} -m http.server --directory /run/web 8001"
     server = "resource create server --group web --type generic_application user=root"

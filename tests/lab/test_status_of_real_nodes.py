@@ -52,7 +52,7 @@ def whole(cluster: Cluster) -> Iterator[None]:
     fault(cluster).unlink(missing_ok=True)
     cluster.restore()
     with contextlib.suppress(LabError):
-        cluster.scenario.cli(1, "group", "destroy", "app", "--yes")
+        cluster.scenario.cli(1, "group", "delete", "--stop", "app", "--yes")
 
 
 def fault(cluster: Cluster) -> Path:
@@ -262,8 +262,8 @@ def test_failure_inside_a_resource_ends_after_a_repair_and_after_a_restart(clust
 def test_too_large_checkpoint_travels_after_the_limit_was_raised_as_proposed(cluster: Cluster) -> None:
     make_group(cluster)
     cluster.execute("node3", "sh", "-c", "mkdir /run/site && echo old >/run/site/state")
-    cluster.scenario.cli(1, "resource", "checkpoint", "add", "part", "/run/site")
-    until("it is saved", lambda: "node3" in cluster.scenario.cli(1, "resource", "checkpoint", "list", "part"), LIMIT_S)
+    cluster.scenario.cli(1, "resource", "checkpoints", "--add", "part", "/run/site")
+    until("it is saved", lambda: "node3" in cluster.scenario.cli(1, "resource", "checkpoints", "part"), LIMIT_S)
     cluster.execute("node3", "sh", "-c", "echo new >/run/site/state && head -c 2000000 /dev/zero >/run/site/large")
     until("it is not saved", lambda: problem(cluster, "checkpoint_not_saved", "node1") is not None, LIMIT_S)
     cluster.scenario.cli(1, "resource", "stop", "part", "--wait")

@@ -77,7 +77,7 @@ def test_every_user_of_a_lab_machine_can_use_the_paths_of_the_package(lab: Lab) 
 
 @pytest.mark.soak
 def test_support_archive_has_what_the_sentinels_wrote_into_the_journal(lab: Lab) -> None:
-    quorate_output(lab, 1, "support-bundle", "--since", "1h", "--to", "/tmp/found.tar.gz")
+    quorate_output(lab, 1, "cluster", "support-bundle", "--since", "1h", "--to", "/tmp/found.tar.gz")
     for number in (1, 2):
         journal = output(lab, "tar", "-xzOf", "/tmp/found.tar.gz", f"found/node{number}/logs/journal.log")
         assert "Z Started quorate.service" in journal
@@ -125,7 +125,7 @@ def test_unit_that_the_machine_needs_is_refused(lab: Lab) -> None:
     for name in ("quorate", "dbus", "systemd-journald"):
         done = quorate(lab, 1, "resource", "create", "needed", "--group", "clock", "--type", f"systemd:{name}")
         assert "must run on every node" in done.stderr
-    done = quorate(lab, 1, "resource", "create", "wrong", "--group", "clock", "--type", "systemd:clok", "--preview")
+    done = quorate(lab, 1, "resource", "create", "wrong", "--group", "clock", "--type", "systemd:clok", "--dry-run")
     assert "the systemd unit clok.service does not exist on any node" in done.stdout + done.stderr
     done = quorate(lab, 1, "resource", "create", "again", "--group", "clock", "--type", "systemd:clock.service")
     assert "clock" in done.stderr

@@ -43,8 +43,8 @@ class Faulty(ResourceType):
 
 
 def check(folder: Path, file: Path, *options: str) -> dict[str, tuple[str, str]]:
-    """Run `quorate type check --lab`. Return fault and remedy of each broken rule, without mere advice."""
-    command = [*python_module("quorate"), "type", "check", str(file), "--lab", "--json", *options]
+    """Run `quorate resource type check --lab`. Return fault and remedy of each broken rule, without mere advice."""
+    command = [*python_module("quorate"), "resource", "type", "check", str(file), "--lab", "--json", *options]
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(FOLDER_ENVIRONMENT, str(folder / "lab"))
         done = subprocess.run(command, capture_output=True, text=True, check=False)

@@ -205,7 +205,7 @@ def test_redis_that_is_started_on_a_suspended_node_is_stopped(lab: Lab) -> None:
 def test_container_with_copies_is_reported_and_stopped_after_podman_restart(lab: Lab) -> None:
     for node in NODES:
         shell(lab, node, f"{IMAGE}; rm /etc/containers/containers.conf")  # these machines have only cgroup v2
-    cluster(lab, "add box --copies 3 --container localhost/box:1 'command=/bin/sleep 86433' stop_grace_s=0")
+    cluster(lab, "add box --instances 3 --container localhost/box:1 'command=/bin/sleep 86433' stop_grace_s=0")
     until("all run", lambda: all(shell(lab, node, "pgrep -f ^/bin/sleep.86433") for node in NODES), LIMIT_S)
     cluster(lab, "group maintenance box --reason repair")
     shell(lab, 3, "kill -KILL $(pgrep -f ^/bin/sleep.86433)")
@@ -215,7 +215,7 @@ def test_container_with_copies_is_reported_and_stopped_after_podman_restart(lab:
     cluster(lab, "group maintenance box --off")
     until_status(lab, STOPPED, "container", "node3")
     assert outside(lab, 3, "-f ^/bin/sleep.86433") == []
-    cluster(lab, "group destroy box --yes")
+    cluster(lab, "group delete --stop box --yes")
 
 
 def test_virtual_machine_that_is_started_by_hand_does_not_run_twice(lab: Lab) -> None:

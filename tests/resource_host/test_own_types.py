@@ -96,7 +96,18 @@ def test_check_of_a_type_names_the_broken_rules(tmp_path: Path) -> None:
     )
 
     def check(name: str) -> tuple[int, list[str]]:
-        command = (sys.executable, "-m", "quorate", "type", "check", f"./{name}.py", "--set", "folder=/srv", "--json")
+        command = (
+            sys.executable,
+            "-m",
+            "quorate",
+            "resource",
+            "type",
+            "check",
+            f"./{name}.py",
+            "--set",
+            "folder=/srv",
+            "--json",
+        )
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
         return done.returncode, [one["rule"] for one in json.loads(done.stdout)["checks"] if one["fault"]]
 

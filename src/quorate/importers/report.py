@@ -141,7 +141,7 @@ class ImportReport:
             "Carried over:": [f"line {one.line}: {one.source} -> {one.result}" for one in carried],
             "Not needed:": [f"line {one.line}: {one.source}" for one in unneeded],
         }
-        comments = [f"Made from {name}. Check the file, then look at the plan: quorate apply -f FILE --preview"]
+        comments = [f"Made from {name}. Check the file, then look at the plan: quorate apply -f FILE --dry-run"]
         for heading, entries in sections.items():
             comments += ["", heading, *(f"  {entry}" for entry in entries)] if entries else []
         clean = [" ".join(comment.splitlines()) for comment in comments]

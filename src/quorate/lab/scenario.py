@@ -122,7 +122,7 @@ class Scenario:
         if failed := [node.name for node in nodes if node.failures]:
             self.ask("cluster", "resume-failover")
         for name in failed:
-            self.ask("node", "clear-quarantine", name)
+            self.ask("node", "resume", "--from-quarantine", name)
 
     def allow_repeated_failures(self) -> None:
         """Switch off quarantine and expulsion limit, for a trial that lets the same nodes fail again and again."""

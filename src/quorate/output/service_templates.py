@@ -74,7 +74,7 @@ _ROUTING: Final = tuple(
             "Traffic arrives",
             "automatic: by ARP, unless there is a probe port or a cloud",
             values=_WAYS,
-            option="--way",
+            option="--mode",
         ),
         Question("probe_port", "Probe port", "for a load balancer, such as 61000; empty: none", option="--probe-port"),
         Question("provider", "Cloud", "that must be told where the address is", values=_CLOUDS, option="--cloud"),
@@ -101,7 +101,7 @@ _COPIES: Final = Question(
     "Copies",
     "all, or a number: the service runs on so many nodes at once, and its address on one of them; empty: it runs once",
     is_optional=True,
-    option="--copies",
+    option="--instances",
 )
 _DISK: Final = (
     Question("device", "Disk", "a name below /dev/disk/by-id, a logical volume, or SERVER:/FOLDER", option="--disk"),

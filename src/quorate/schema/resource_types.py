@@ -65,7 +65,7 @@ class TypeCheck(Value, frozen=True, kw_only=True):
 
 
 class TypeCheckResult(Value, frozen=True, kw_only=True):
-    """The result of `quorate type check`."""
+    """The result of `quorate resource type check`."""
 
     type: str
     checks: tuple[TypeCheck, ...]

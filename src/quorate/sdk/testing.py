@@ -6,7 +6,7 @@ A test consists of a frozen `World` (`sdk.memory`), the calls to make, and the e
     assert outcome.problem is None and outcome.world.addresses == ("192.0.2.7",)
 
 `await check_conformance(MyType, properties)` runs all checks. If checks fail, `check_conformance` raises
-ConformanceFailure, which lists every failed check. `quorate type check` runs the same checks.
+ConformanceFailure, which lists every failed check. `quorate resource type check` runs the same checks.
 """
 
 from __future__ import annotations
@@ -189,7 +189,8 @@ async def _in_time(rule: str, calls: str, work: Awaitable[T]) -> T:
                 return await work
     except TimeoutError:
         words = (
-            f"did not return within {CHECK_LIMIT_S:g} s; if it waits for its program, use `quorate type check --lab`"
+            f"did not return within {CHECK_LIMIT_S:g} s; if it waits for its program, use `quorate resource type check "
+            "--lab`"
         )
         raise _NoReturn(rule, f"{calls}: {words}") from None
     except Blocked:

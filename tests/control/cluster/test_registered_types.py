@@ -237,14 +237,14 @@ def test_history_shows_versions_but_no_code_and_reverts_a_replacement(line: Comm
     old, new = version_of(CODE.encode()), version_of(NEWER.encode())
     line.do(line.world.put((keys.fact(1, "types"), TypesFact(received={"own": new}))))
     (tmp_path / "own.py").write_text(NEWER)
-    assert line.run("type", "register", str(tmp_path / "own.py")) == "own: registered\n"
+    assert line.run("resource", "type", "register", str(tmp_path / "own.py")) == "own: registered\n"
     newest = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]
     shown = line.run("history", "show", newest, "--json")
     assert json.loads(shown)["objects"][0]["fields"] == [{"field": "version", "before": old, "after": new}]
     assert "WellBehaved" not in shown
     line.run("history", "revert", newest)
     assert line.world.view.registered_types["own"].record.code == CODE
-    assert line.run("type", "unregister", "own") == "own: unregistered\n"
+    assert line.run("resource", "type", "register", "--remove", "own") == "own: unregistered\n"
     line.run("history", "revert", json.loads(line.run("history", "list", "--json"))["changes"][0]["id"])
     assert line.world.view.registered_types["own"].record.code == CODE
 
@@ -258,7 +258,7 @@ def test_command_refuses_a_file_that_cannot_be_a_type(
     line: CommandLine, tmp_path: Path, name: str, content: bytes, words: str
 ) -> None:
     (tmp_path / name).write_bytes(content)
-    assert words in line.run("type", "register", str(tmp_path / name), status=2)
+    assert words in line.run("resource", "type", "register", str(tmp_path / name), status=2)
 
 
 def test_manifest_is_read_only_from_code_that_has_a_type_of_that_name() -> None:

@@ -1,4 +1,4 @@
-"""`quorum show`, `quorum set` and `quorum would-hold` with twins: answers, written records and refusals."""
+"""`quorum show`, `quorum set` and `quorum show --without` with twins: answers, written records and refusals."""
 
 from __future__ import annotations
 

@@ -62,7 +62,7 @@ def test_status_check_is_proposed_for_a_node_that_runs_without_the_database() ->
 
 
 def test_end_of_the_quarantine_is_proposed_for_a_node_in_quarantine() -> None:
-    lets_in = "end the quarantine: quorate node clear-quarantine n3"
+    lets_in = "end the quarantine: quorate node resume --from-quarantine n3"
     assert steps(without_third(failures=3)) == (START, lets_in)
     assert steps(without_third(failures=3, asks=True)) == (lets_in,)
 

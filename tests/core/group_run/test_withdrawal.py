@@ -84,7 +84,7 @@ def test_node_with_a_failed_check_withdraws_while_a_better_copy_works() -> None:
     assert dns.missing() == ["resource address is withdrawn: n2 does not pass check gateway: no answer"]
     explained = explain_group(dns.view, "dns@2", DecisionTime(dns.cluster.wall_s()))
     assert list(explained.findings) == dns.missing()
-    assert "quorate check show gateway" in explained.what_would_help[0]
+    assert "quorate node check list gateway" in explained.what_would_help[0]
     assert dns.gateway(2, "recovering") == [1, 3]
     assert dns.gateway(2, "passed") == [1, 2, 3]
     dns.gateway(2, "failed")

@@ -148,7 +148,7 @@ def watched(machines: Machines) -> Iterator[Beacons]:
         machines.restore()
         for group in beacons.groups:
             machines.quorate("group", "stop", group, "--wait")
-            machines.quorate("group", "destroy", group, "--yes")
+            machines.quorate("group", "delete", "--stop", group, "--yes")
     finally:
         done.set()
         thread.join()

@@ -112,7 +112,7 @@ def _reset_lab(lab: Lab) -> Lab:
     until("all nodes vote", lambda: _voters(lab) == names, LIMIT_S)
     Scenario(lab, print).forget_failures()
     for group in json.loads(quorate_output(lab, 1, "group", "list", "--json"))["groups"]:
-        quorate_output(lab, 1, "group", "destroy", group["name"], "--yes")
+        quorate_output(lab, 1, "group", "delete", "--stop", group["name"], "--yes")
     return lab
 
 

@@ -45,7 +45,7 @@ def program_group(cluster: Cluster, name: str, node: str, command: str, *setting
         yield
     finally:
         cluster.restore()
-        cli(node, "group", "destroy", name, "--yes")
+        cli(node, "group", "delete", "--stop", name, "--yes")
 
 
 @contextlib.contextmanager
@@ -124,7 +124,7 @@ def check_survivor_keeps_its_program(lab: Lab, survivor: int, lose_other: Callab
     lose_other()
     until("the other node is down", lambda: "down" in node_states(lab, survivor).values(), 3 * LIMIT_S)
     until("the same process goes on", lambda: can_run(kept))
-    cli("group", "destroy", "kept", "--yes")
+    cli("group", "delete", "--stop", "kept", "--yes")
 
 
 def listed(cluster: Cluster, node: str, key: str, *words: str) -> list[dict[str, Any]]:

@@ -153,7 +153,7 @@ class Cluster:
         try:
             self.scenario.cli(asked, "group", "move", LATER_GROUP, "--to", other, "--wait")
         finally:
-            self.scenario.cli(asked, "group", "destroy", LATER_GROUP, "--yes")
+            self.scenario.cli(asked, "group", "delete", "--stop", LATER_GROUP, "--yes")
 
     def run_node(self, node: str) -> None:
         """Start the node as its administrator would."""

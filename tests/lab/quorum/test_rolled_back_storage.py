@@ -66,7 +66,7 @@ def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Sce
     two.lab.power_on(1, PROGRAM)
     two.until("node1 has kept its copy", lambda: "database_went_back" in codes(two, 1), 60.0)
     kept = next(seen_from_here(two.lab, 1).glob("copy-r*.tar"))
-    told = two.cli(1, "cluster", "restore", f"/var/lib/quorate/{kept.name}", "--preview", "--force")
+    told = two.cli(1, "cluster", "restore", f"/var/lib/quorate/{kept.name}", "--dry-run", "--force")
     assert "acknowledged-11" in told
     two.until("its member does not overwrite its data", lambda: "store_member_ahead" in codes(two, 1), 60.0)
     two.cli(1, "node", "rebuild-member", "node1")

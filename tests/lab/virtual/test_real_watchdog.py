@@ -113,7 +113,7 @@ def test_program_fails_at_its_limit_and_the_cluster_names_it(machines: Machines,
     reason = f"after it had reached {limit}"
     machines.until("the limit is named", lambda: reason in machines.quorate("explain", "resource", "greedy/server"))
     machines.quorate("group", "stop", "greedy", "--wait")
-    machines.quorate("group", "destroy", "greedy", "--yes")
+    machines.quorate("group", "delete", "--stop", "greedy", "--yes")
 
 
 def test_upgrade_in_place_keeps_the_group_and_hands_the_armed_watchdog_over(

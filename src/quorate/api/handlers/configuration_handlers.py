@@ -52,7 +52,7 @@ async def export_file(call: Call[NoInput]) -> ConfigurationText:
     comments = [
         f"Configuration of cluster {view.cluster.record.name}.",
         "Change this file, look at the plan, and then let the cluster follow:",
-        "  quorate apply -f FILE --preview",
+        "  quorate apply -f FILE --dry-run",
         "  quorate apply -f FILE",
     ]
     notes = secret_notes(view, found)

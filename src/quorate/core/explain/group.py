@@ -458,7 +458,7 @@ def _explain_resource(
     if not should_be_online(resource, view.intent(group.id)):
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
     if state is not None and (why := state.withdrawn) is not None:
-        repair = f"repair what the check reports: quorate check show {shlex.quote(why.subject)}"
+        repair = f"repair what the check reports: quorate node check list {shlex.quote(why.subject)}"
         return (withdrawal_words(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
     if (state is None or state.state == "offline") and creates_first_data(view, resource):
         return (f"resource {resource.name} is new, and {CREATING}",), ("wait: it then starts by itself",)

@@ -68,7 +68,7 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
     if join_request is not None and incompatibility(view, node, join_request.record.software):
         steps.append(step_to_install(view, name))
     elif is_admission_refused(view, node, wall_s):
-        steps.append(f"end the quarantine: quorate node clear-quarantine {name}")
+        steps.append(f"end the quarantine: quorate node resume --from-quarantine {name}")
     elif join_request is not None and is_blocked_from_joining(view, node):
         port = view.nodes[node].record.heartbeat_port
         steps.append(

@@ -1,6 +1,6 @@
 """Find the groups that no other node could take if their node were lost, for the cluster status.
 
-The result is the same as that of `quorate forecast`, because `losses` decides both. In a large cluster, forecasts for
+The result is the same as that of `quorate what-if`, because `losses` decides both. In a large cluster, forecasts for
 all nodes would take too long. There, each group is checked by itself: this search ignores that several groups may need
 the same room, or that moves of other groups may make room.
 

@@ -1,1 +1,1 @@
-"""The check of a resource type on a lab machine: `quorate type check --lab`."""
+"""The check of a resource type on a lab machine: `quorate resource type check --lab`."""

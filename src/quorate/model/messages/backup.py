@@ -114,13 +114,13 @@ PROBLEMS: Final[Messages] = {
     "cluster_node_up": Message(
         "the restore must be confirmed, because it also changes the other nodes: {nodes}",
         cause="These nodes use the restored data at once, and their users may not know about the restore.",
-        remedy="check with --preview what the restore changes",
+        remedy="check with --dry-run what the restore changes",
         status=409,
     ),
     "copy_missing": Message(
         "this machine has no local copy of the cluster database: {file} does not exist",
         cause="A node writes its local copy of the database while it runs in a cluster.",
-        remedy="show another local copy or a backup: quorate cluster show-copy --file FILE",
+        remedy="show another local copy or a backup: quorate cluster show-snapshot --file FILE",
     ),
     "copy_time_damaged": Message(
         "{file}: the time of the copy is not valid: {time}",
@@ -192,7 +192,7 @@ PROBLEMS: Final[Messages] = {
     "no_object_given": Message(
         "no object was given",
         cause="The request sets properties of several objects at once, but its list of objects is empty.",
-        remedy="give an object and its properties, for example: quorate set group/web priority=3000",
+        remedy="give an object and its properties, for example: quorate config set group/web priority=3000",
     ),
     "node_properties_left_out": Message(
         "no node of this cluster gets these properties of node {node}: {properties}",
@@ -213,7 +213,7 @@ PROBLEMS: Final[Messages] = {
         "users, their passwords and the certificate of the cluster address are not restored",
         cause="The backup is from another cluster, which had other keys.",
         remedy="give each person access again: quorate user password PERSON. For your own certificate: "
-        "quorate cluster set-certificate CERTIFICATE KEY",
+        "quorate cluster certificate --replace CERTIFICATE KEY",
     ),
     "node_left_out": Message(
         "{field} of {kind} {name} is restored without nodes that this cluster does not have: {nodes}",

@@ -15,7 +15,7 @@ PROBLEMS: Final[Messages] = {
     "check_fails": Message(
         "check {check} has failed on {nodes}: {why}",
         cause="Groups that need the check leave these nodes if another node passes it. Otherwise they keep running.",
-        remedy="fix the cause; this shows the result of each node: quorate check show {check!q}",
+        remedy="fix the cause; this shows the result of each node: quorate node check list {check!q}",
     ),
     "check_in_use": Message(
         "check {check} is in needs_checks of these groups: {groups}",

@@ -60,8 +60,8 @@ PROBLEMS: Final[Messages] = {
     "fault_domain_elsewhere": Message(
         "fault domain {name} is {place}",
         cause="The node would be in a fault domain whose other nodes are in another place.",
-        remedy="give the node another fault domain as well, or move {name} with all its nodes: quorate fault-domain "
-        "move {name!q} --to {to!q}",
+        remedy="give the node another fault domain as well, or move {name} with all its nodes: quorate cluster "
+        "fault-domain set {name!q} --to {to!q}",
     ),
     "fault_domain_empty": Message(
         "{kind} {name} contains no node",
@@ -72,7 +72,7 @@ PROBLEMS: Final[Messages] = {
         "{kind} {name} is not empty: {contents}",
         cause="Only a fault domain without nodes and without other fault domains can be deleted.",
         remedy="move its nodes first: quorate node set NODE fault_domain=NAME; move its fault domains with: quorate "
-        "fault-domain move NAME --to OTHER",
+        "cluster fault-domain set NAME --to OTHER",
         status=409,
     ),
     "fault_domain_parent": Message(
@@ -83,7 +83,7 @@ PROBLEMS: Final[Messages] = {
     "fault_domains_deleted": Message(
         "the import deletes these fault domains: {names}",
         cause="An import replaces all fault domains, and the file does not contain these.",
-        remedy="to keep them, add them to the file: quorate fault-domain export shows them",
+        remedy="to keep them, add them to the file: quorate cluster fault-domain list --json shows them",
     ),
     "fault_domains_too_deep": Message(
         "a node cannot be in all of these fault domains: {names}",
@@ -92,8 +92,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "fault_domains_unreadable": Message(
         "the fault domains in {file} cannot be read: {problem}",
-        cause="The command expects a file in the form that `quorate fault-domain export` prints.",
-        remedy="export the fault domains again, and change only the copy: quorate fault-domain export",
+        cause="The command expects a file in the form that `quorate cluster fault-domain list --json` prints.",
+        remedy="export the fault domains again, and change only the copy: quorate cluster fault-domain list --json",
     ),
     "fence_agent_form": Message(
         "{agent} is not a valid name of a fence agent",
@@ -206,8 +206,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "level_would_rise": Message(
         "the functional level would rise from {level} to {target}; nodes of release {level} could not take part",
-        cause="The command ran with --preview, so nothing was changed. A functional level cannot be lowered again.",
-        remedy="to make the change, run the command without --preview",
+        cause="The command ran with --dry-run, so nothing was changed. A functional level cannot be lowered again.",
+        remedy="to make the change, run the command without --dry-run",
     ),
     "metric_contradiction": Message(
         "a metric and auto_metric=yes are given together",
@@ -236,7 +236,7 @@ PROBLEMS: Final[Messages] = {
     "nodes_leave_fault_domains": Message(
         "after the import, these nodes are in no fault domain: {nodes}",
         cause="An import gives each node the place that the file names, and the file does not name these nodes.",
-        remedy="to keep their places, add them to the file: quorate fault-domain export shows them",
+        remedy="to keep their places, add them to the file: quorate cluster fault-domain list --json shows them",
     ),
     "node_down_during_upgrade": Message(
         "{node!n} is down, but every node must be up when the functional level rises",
@@ -301,13 +301,13 @@ PROBLEMS: Final[Messages] = {
     "site_certificate_expires": Message(
         "the site's certificate at the cluster's own address expires at {at}",
         cause="An administrator gave this certificate, so the cluster does not renew it.",
-        remedy="give a new one: quorate cluster set-certificate CERTIFICATE KEY; or let the cluster make one: quorate "
-        "cluster set-certificate --automatic",
+        remedy="give a new one: quorate cluster certificate --replace CERTIFICATE KEY; or let the cluster make one: "
+        "quorate cluster certificate --replace --automatic",
     ),
     "site_certificate_known": Message(
         "an evicted machine knows the private key of the site's certificate",
         cause="All nodes have this key. After an eviction, the cluster replaces its own keys, but not this one.",
-        remedy="revoke the certificate where it was issued, and give a new one: quorate cluster set-certificate "
+        remedy="revoke the certificate where it was issued, and give a new one: quorate cluster certificate --replace "
         "CERTIFICATE KEY",
     ),
     "site_certificate_names": Message(

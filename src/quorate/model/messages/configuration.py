@@ -30,7 +30,7 @@ PROBLEMS: Final[Messages] = {
     "file_not_a_map": Message(
         "the file does not begin with the name of a section",
         cause="A configuration file consists of sections such as groups, each with a colon after its name.",
-        remedy="see how a file looks: quorate export",
+        remedy="see how a file looks: quorate config export",
     ),
     "file_not_yaml": Message(
         "the file cannot be read as YAML: {problem}",
@@ -52,7 +52,7 @@ PROBLEMS: Final[Messages] = {
         "{name} must have {expected}",
         cause="The value has another form, such as a map instead of a text. Often the spaces at the beginning of a "
         "line are wrong.",
-        remedy="correct the value; `quorate export` shows the form of every section",
+        remedy="correct the value; `quorate config export` shows the form of every section",
     ),
     "managed_by_other": Message(
         "{kind} {name} belongs to the configuration file with the mark {mark}",

@@ -67,7 +67,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "service_without_copies": Message(
         "a service made with {option:OPTION} must be active on one node only, so it cannot have copies",
-        remedy="leave out --copies. It goes with --unit, --program, --agent and --container",
+        remedy="leave out --instances. It goes with --unit, --program, --agent and --container",
         cause="Disks, shares, virtual machines and addresses exist once. Databases have replicas instead.",
     ),
     "copies_check_one_node": Message(

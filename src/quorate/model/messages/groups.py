@@ -217,19 +217,19 @@ PROBLEMS: Final[Messages] = {
     "operation_cannot_be_cancelled": Message(
         "operation {id} of {node!n} cannot be cancelled",
         cause="The node replaces its member of the cluster database, or continues with the installed version.",
-        remedy="wait until the operation has ended: quorate operation list",
+        remedy="wait until the operation has ended: quorate cluster operations",
         status=409,
     ),
     "operation_not_under_way": Message(
         "no operation with the id {id} is under way",
         cause="The operation has ended, or the id belongs to a change that took effect at once.",
-        remedy="see which operations are under way: quorate operation list",
+        remedy="see which operations are under way: quorate cluster operations",
         status=409,
     ),
     "operation_under_way": Message(
         "group {group} is already moving",
         cause="A group can have only one move at a time.",
-        remedy="wait until the move ends, or cancel it: quorate group cancel-move {group!q}",
+        remedy="wait until the move ends, or cancel it: quorate group move --cancel {group!q}",
         status=409,
     ),
     "owner_cannot": Message(

@@ -216,7 +216,7 @@ PROBLEMS: Final[Messages] = {
         "{name} was not carried over, because Quorate cannot run {agent}",
         cause="Quorate runs OCF agents and systemd services. It has no remote nodes, and does not use the node "
         "attributes that agents such as ocf:pacemaker:ping set.",
-        remedy="choose another type, or write a unit for the service: quorate type list",
+        remedy="choose another type, or write a unit for the service: quorate resource type list",
     ),
     "import_not_cib": Message(
         "the file has no configuration of Pacemaker",
@@ -251,7 +251,7 @@ PROBLEMS: Final[Messages] = {
     "import_parameter": Message(
         "{parameter} of resource {name} was not carried over, because the type {type} has no such property",
         cause="Pacemaker passes every parameter to an agent. Quorate accepts only those that the agent declares.",
-        remedy="look for the present name of the parameter: quorate type show {type!q}",
+        remedy="look for the present name of the parameter: quorate resource type show {type!q}",
     ),
     "import_postgresql": Message(
         "resource {name} uses the type PostgreSQL, which does not read postgresql.conf and pg_hba.conf, and "
@@ -321,7 +321,8 @@ PROBLEMS: Final[Messages] = {
     "import_refused": Message(
         "{name} was not carried over: {why}",
         cause="This agent or unit cannot be a resource in Quorate.",
-        remedy="add a resource of another type to the file, and let the others depend on it: quorate type list",
+        remedy="add a resource of another type to the file, and let the others depend on it: quorate resource type "
+        "list",
     ),
     "import_renamed": Message(
         "{source} has the new name {name}",
@@ -359,7 +360,7 @@ PROBLEMS: Final[Messages] = {
     "import_setting": Message(
         "{setting} of {name} was not carried over",
         cause="Quorate has no setting with the same meaning, or sets this by itself.",
-        remedy="if you need the setting, look for a similar one: quorate properties",
+        remedy="if you need the setting, look for a similar one: quorate config show",
     ),
     "import_stopped": Message(
         "resource {name} is stopped in Pacemaker, but will start with its group",

@@ -149,12 +149,12 @@ PROBLEMS: Final[Messages] = {
     "machine_already_on": Message(
         "{machine} is already switched on",
         cause="Only a machine that is off can be switched on.",
-        remedy="to restart the machine, switch it off first: quorate lab power-off {machine}",
+        remedy="to restart the machine, switch it off first: quorate lab power off {machine}",
     ),
     "machine_already_frozen": Message(
         "{machine} is already frozen",
         cause="The processes of a frozen machine do not run.",
-        remedy="let the machine run again: quorate lab unfreeze {machine}",
+        remedy="let the machine run again: quorate lab freeze --off {machine}",
     ),
     "machine_named_twice": Message(
         "the connection of {machine} with itself cannot be cut",
@@ -174,12 +174,12 @@ PROBLEMS: Final[Messages] = {
     "machine_off": Message(
         "{machine} is switched off",
         cause="A machine without power runs no commands.",
-        remedy="switch the machine on first: quorate lab power-on {machine}",
+        remedy="switch the machine on first: quorate lab power on {machine}",
     ),
     "machine_frozen": Message(
         "{machine} is frozen, so no command can run on it",
         cause="The processes of a frozen machine do not run.",
-        remedy="let the machine run again first: quorate lab unfreeze {machine}",
+        remedy="let the machine run again first: quorate lab freeze --off {machine}",
     ),
     "machines_not_connected": Message(
         "no chosen network connects {sender} and {receiver}",

@@ -27,7 +27,7 @@ PROBLEMS: Final[Messages] = {
     "drill_after_failures": Message(
         "one more failure within this hour would put {node!n} into quarantine",
         cause="A drill that kills or isolates a node counts as a failure of this node.",
-        remedy="wait an hour, or clear the failures: quorate node clear-quarantine {node!q}",
+        remedy="wait an hour, or clear the failures: quorate node resume --from-quarantine {node!q}",
         status=409,
     ),
     "drill_fences_node": Message(
@@ -50,12 +50,12 @@ PROBLEMS: Final[Messages] = {
     "drill_leaves_groups": Message(
         "without {node!n}, these groups would stay offline: {groups}",
         cause="A drill must not cause an outage that lasts.",
-        remedy="see why with quorate what-if node-loss {node!q}",
+        remedy="see why with quorate what-if --node-loss {node!q}",
     ),
     "drill_stops_commits": Message(
         "without {node!n}, commits would wait in these groups: {groups}",
         cause="Too few replicas would be left for the property `required_standbys`. A drill must not cause an outage.",
-        remedy="see why with quorate what-if node-loss {node!q}",
+        remedy="see why with quorate what-if --node-loss {node!q}",
     ),
     "drill_loses_majority": Message(
         "without {node!n}, the cluster would have no majority of its voters",
@@ -307,7 +307,8 @@ PROBLEMS: Final[Messages] = {
     "tasks_failed": Message(
         "background work of the service on {node!n} has failed within the last ten minutes: {tasks}",
         cause="This is a fault of Quorate. The work starts again by itself. Groups still run and fail over.",
-        remedy="run `quorate support-bundle`, and report the fault. The service's log on {node!n} has the details",
+        remedy="run `quorate cluster support-bundle`, and report the fault. The service's log on {node!n} has the "
+        "details",
     ),
     "store_disk_slow": Message(
         "the disk of {node!n} is slow: the cluster database needs {ms} ms for a write",

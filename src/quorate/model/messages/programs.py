@@ -19,7 +19,7 @@ PROBLEMS: Final[Messages] = {
         "was started with the data of nodes that did not have these changes",
         cause="Changes can be lost after a forced quorum, or if a disk lost acknowledged data. The node keeps "
         "its copy of the newer data.",
-        remedy="to see the lost changes, run there: quorate cluster restore {file!q} --preview; delete that file "
+        remedy="to see the lost changes, run there: quorate cluster restore {file!q} --dry-run; delete that file "
         "when you do not need it any more",
     ),
     "etcd_missing": Message(

@@ -178,7 +178,7 @@ PROBLEMS: Final[Messages] = {
         "common property {property} does not exist",
         cause="Common properties are those that every object of a kind has. The properties of a resource type are set "
         "separately.",
-        remedy="list all properties: quorate properties {kind}",
+        remedy="list all properties: quorate config show {kind}",
     ),
     "property_too_long": Message(
         "the value of property {property} has more than {most} characters",
@@ -272,6 +272,6 @@ PROBLEMS: Final[Messages] = {
         "resource type {type} cannot be used on this node: {reason}",
         cause="The type is not installed on this node, its code does not work, or other users than root can change it.",
         remedy="correct the name, or make the type usable on this node; see the installed types: "
-        "quorate type list TEXT",
+        "quorate resource type list TEXT",
     ),
 }

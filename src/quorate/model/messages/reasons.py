@@ -476,7 +476,7 @@ REASONS: Final[Messages] = {
     "type_missing": Message(
         "{node} cannot use the resource type {subject:TYPE}: {detail:REASON}",
         cause="A resource of the group has this type. Only nodes that can use the type can own the group.",
-        remedy="install the type on this node, if the node should own the group: quorate type list",
+        remedy="install the type on this node, if the node should own the group: quorate resource type list",
     ),
     "unit_missing": Message(
         "{node} has no systemd unit {subject:UNIT}",

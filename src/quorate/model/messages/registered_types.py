@@ -10,7 +10,7 @@ PROBLEMS: Final[Messages] = {
     "too_many_types": Message(
         "a cluster can have at most {most} registered resource types",
         cause="Every node keeps the code of all registered types in its memory.",
-        remedy="remove a type that you do not need: quorate type unregister TYPE",
+        remedy="remove a type that you do not need: quorate resource type register --remove TYPE",
         status=409,
     ),
     "type_built_in": Message(
@@ -21,12 +21,12 @@ PROBLEMS: Final[Messages] = {
     "type_not_removable": Message(
         "the resource type {type} is built in, and cannot be removed",
         cause="Only a type that somebody has registered can be removed.",
-        remedy="see the types and where they come from: quorate type list",
+        remedy="see the types and where they come from: quorate resource type list",
     ),
     "type_code_not_run": Message(
         "the code of resource type {type} was not checked, because a preview runs no code",
         cause="The code would run as root, and a preview leaves no record.",
-        remedy="check the file on this machine: quorate type check FILE",
+        remedy="check the file on this machine: quorate resource type check FILE",
     ),
     "type_code_too_large": Message(
         "the code of the resource type is larger than {most} KiB",
@@ -71,7 +71,7 @@ PROBLEMS: Final[Messages] = {
     "type_outdated_here": Message(
         "resource type {type} was registered or removed, but this node still has its previous code",
         cause="A node usually needs less than a second for such a change. It needs longer if its disk is full.",
-        remedy="repeat the command; if it fails again, run: quorate type show {type!q}",
+        remedy="repeat the command; if it fails again, run: quorate resource type show {type!q}",
         status=409,
     ),
     "type_unusable_there": Message(

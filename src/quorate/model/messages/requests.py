@@ -122,7 +122,7 @@ PROBLEMS: Final[Messages] = {
         "folder {folder} cannot be created: {problem}",
         cause="The command writes a certificate and its key only into a new folder. Another user could have prepared "
         "an existing folder to get the key.",
-        remedy="choose another folder with --folder, or rename the existing one",
+        remedy="choose another folder with --directory, or rename the existing one",
     ),
     "foreign_page": Message(
         "a browser sent this request for a page of another site ({sites})",
@@ -166,7 +166,7 @@ PROBLEMS: Final[Messages] = {
         "group {group} is not offline yet, so it was not deleted",
         cause="The command takes the group offline before it deletes the group. The group did not stop in time, "
         "and continues to stop.",
-        remedy="wait until the group is offline, then run: quorate group destroy {group!q} --yes",
+        remedy="wait until the group is offline, then run: quorate group delete --stop {group!q} --yes",
     ),
     "group_not_moved": Message(
         "group {group} did not move; it runs on {node!n}",

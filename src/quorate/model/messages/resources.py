@@ -408,7 +408,7 @@ PROBLEMS: Final[Messages] = {
         cause="No possible owner of the resource has the unit. So the resource could not start, and its group would "
         "stay offline.",
         remedy="correct the name of the unit, or install its service on the nodes that should run it. The resource "
-        "types of this node: quorate type list systemd:",
+        "types of this node: quorate resource type list systemd:",
     ),
     "unit_refused": Message(
         "{unit:UNIT} cannot be a resource: it {reason:REASON}",

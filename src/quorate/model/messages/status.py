@@ -81,7 +81,7 @@ PROBLEMS: Final[Messages] = {
         "the forecast is not complete. Groups that were not checked in time: {count}",
         cause="The status checks for each node if its groups could run elsewhere. In a large cluster with "
         "little free capacity, the check takes too long.",
-        remedy="check all groups: quorate forecast",
+        remedy="check all groups: quorate what-if",
     ),
     "group_failed": Message(
         "group {group} should be online, but has failed{on:[ on NODE]}{why:[: REASON]}",
@@ -159,7 +159,7 @@ PROBLEMS: Final[Messages] = {
         "the backups of group {group} have a problem on {nodes}: {why}",
         cause="A backup, the archive or a verification has failed. Or another resource writes to the repository, or "
         "the nodes do not see the same repository.",
-        remedy="correct the cause, and then prove that a restore works: quorate postgresql verify {group}",
+        remedy="correct the cause, and then prove that a restore works: quorate postgresql backup --verify {group}",
     ),
     "adoption_pending": Message(
         "the data in {folder} on {node!n} will replace all other data of group {group}",
@@ -257,7 +257,7 @@ PROBLEMS: Final[Messages] = {
     "network_not_up": Message(
         "network {network} is {state}: it does not connect all its nodes",
         cause="A cable, a network card or a switch has failed, or an address was changed.",
-        remedy="see which interfaces fail: quorate network show {network!q}. If the nodes do not need this network any "
+        remedy="see which interfaces fail: quorate network list {network!q}. If the nodes do not need this network any "
         "more: quorate network set {network!q} --role none",
     ),
     "network_single": Message(
@@ -269,7 +269,7 @@ PROBLEMS: Final[Messages] = {
     "no_failover_target": Message(
         "if {node!n} fails, no other node can run {groups}",
         cause="The other nodes are down or paused, have too little capacity, or may not own the groups.",
-        remedy="see why: quorate what-if node-loss {node!q}. Then start or resume other nodes, or let them own the "
+        remedy="see why: quorate what-if --node-loss {node!q}. Then start or resume other nodes, or let them own the "
         "groups",
     ),
     "no_sites": Message(
@@ -323,13 +323,13 @@ PROBLEMS: Final[Messages] = {
         "{node!n} failed {times} within an hour and is in quarantine until {until}",
         cause="A node that fails again and again would interrupt its groups each time. So the cluster does not "
         "admit such a node for some time.",
-        remedy="find out why the node fails; {steps:end the quarantine: quorate node clear-quarantine NODE}",
+        remedy="find out why the node fails; {steps:end the quarantine: quorate node resume --from-quarantine NODE}",
     ),
     "quarantine_suspended": Message(
         "{node!n} failed {times} within an hour. Its quarantine until {until} does not apply, because the cluster "
         "needs the node",
         cause="Without this node, the voters that are up would have no majority, or a group would stay down.",
-        remedy="find out why the node fails; {steps:end the quarantine: quorate node clear-quarantine NODE}",
+        remedy="find out why the node fails; {steps:end the quarantine: quorate node resume --from-quarantine NODE}",
     ),
     "record_damaged": Message(
         "record {record} of the database cannot be read: {why}",

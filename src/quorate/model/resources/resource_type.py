@@ -138,7 +138,7 @@ class Manifest(Value, frozen=True, kw_only=True):
     code_version: str = ""
     """Identifies the code of a type that is not a part of Quorate. The node sets it, not the author."""
     is_registered: bool = False
-    """True if the code comes from `quorate type register`. The node sets it, not the author."""
+    """True if the code comes from `quorate resource type register`. The node sets it, not the author."""
     one_of: tuple[tuple[str, ...], ...] = ()
     """Sets of properties. At least one property of each set must be given."""
 

@@ -16,7 +16,7 @@ quorate_networks: {}
 # The subnets for clients only, by name.
 quorate_client_networks: {}
 
-# A configuration file on the machine that runs Ansible, as `quorate export` writes it. It may be a template.
+# A configuration file on the machine that runs Ansible, as `quorate config export` writes it. It may be a template.
 quorate_configuration: ""
 
 # The longest wait for a step of the cluster, in seconds.

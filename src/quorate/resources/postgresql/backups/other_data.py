@@ -133,8 +133,8 @@ def require_renamable(*folders: Path) -> None:
     for folder in folders:
         if not folder.is_symlink() and mount_of(folder).point == folder.resolve():
             raise ResourceFailed(
-                f"{folder} is a mount point, which cannot be renamed; restore with --folder-only, stop the group, put "
-                "the files into the data folder yourself, and run `quorate replica adopt`"
+                f"{folder} is a mount point, which cannot be renamed; restore with --directory-only, stop the group, "
+                "put the files into the data folder yourself, and run `quorate replica adopt`"
             )
 
 
