@@ -228,7 +228,7 @@ def test_properties_that_one_node_cannot_use_are_not_stored_in_any_way(nodes: Tw
     nodes.worlds[1].checks["postgresql"] = (failed,)
     for words in (
         ("resource", "set", "shop", "settings=ssl=on"),
-        ("set", "resource/shop", "settings=ssl=on"),
+        ("config", "set", "resource/shop", "settings=ssl=on"),
         ("apply", "-f", str(file)),
         ("resource", "create", "other", "--group", "web", "--type", "postgresql"),
     ):

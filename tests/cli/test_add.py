@@ -98,7 +98,7 @@ def test_second_database_needs_its_own_folder_and_port_and_a_group_is_no_resourc
     assert "data_folder_in_use" in refused
     assert "already uses port 5432" in refused
     line.run("add", "db2", "--postgresql", "--no-start", "port=5433", "data_folder=/var/lib/postgresql/15/second")
-    assert "name one of its resources: db/server" in line.run("logs", "db", status=2)
+    assert "name one of its resources: db/server" in line.run("resource", "show", "db", status=2)
 
 
 def test_new_database_comes_with_the_command_to_log_in(line: CommandLine) -> None:

@@ -37,7 +37,7 @@ def make_web(line: CommandLine) -> None:
 
 
 def test_status_of_a_new_cluster_shows_votes_timings_and_nodes(line: CommandLine) -> None:
-    assert line.run("status") == golden(
+    assert line.run("status", "--verbose") == golden(
         """
         Cluster alpha has no problems: 3 of 3 nodes up, no groups yet.
 
@@ -68,8 +68,8 @@ def test_group_and_its_resources_are_listed_with_state_and_owner(line: CommandLi
     assert line.run("group", "start", "web", "--wait") == "web: no change needed\n"
     assert line.run("group", "list") == golden(
         """
-        GROUP  STATE   DESIRED  OWNER  RESOURCES
-        web    online  online   node1  2 resources
+        GROUP  STATE   DESIRED  OWNER  VIRTUAL IP   RESOURCES
+        web    online  online   node1  10.77.9.100  2 resources
         """
     )
     assert line.run("resource", "list") == golden(
@@ -116,7 +116,7 @@ def test_preferred_owners_can_be_changed_like_any_other_property(line: CommandLi
     make_web(line)
     for words, owners in (
         (("group", "set", "web", "preferred_owners=node3,node1"), ["node3", "node1"]),
-        (("set", "group/web", "PreferredOwnerNodes=node2"), ["node2"]),
+        (("config", "set", "group/web", "PreferredOwnerNodes=node2"), ["node2"]),
         (("group", "set", "web", "preferred_owners="), []),
     ):
         assert line.run(*words).endswith(": changed\n")

@@ -257,7 +257,7 @@ def test_one_file_can_move_change_and_remove_everything_at_once(files: Files) ->
 def test_the_cluster_accepts_everything_that_an_import_writes(files: Files, program: str, text: str) -> None:
     source = files.folder / "source"
     source.write_text(re.sub(r"\bn([123])\b", r"node\1", text))
-    made = files.line.run("import", program, str(source))
+    made = files.line.run("config", "import", program, str(source))
     secrets = re.findall(r"secret (\w+) of (\S+) was not written", made)
     options = [word for secret, name in secrets for word in files.secret(f"{name}/{secret}", "hunter2")]
     assert ": added" in files.apply(made, "--dry-run", *options)
@@ -316,6 +316,6 @@ def test_change_of_an_address_together_with_its_health_check_gives_no_warning(
     file.write_text(exported.replace("192.0.2.8", "192.0.2.9"))
     assert not warns("apply", "-f", str(file), "--dry-run")
     both = ("resource/address", "address=192.0.2.9", "resource/server", "health_check=tcp://192.0.2.9:80")
-    assert warns("set", *both[:2], "--dry-run")
-    assert not warns("set", *both)
+    assert warns("config", "set", *both[:2], "--dry-run")
+    assert not warns("config", "set", *both)
     assert not warns("history", "revert", str(line.world.engine.engine.revision))

@@ -71,7 +71,13 @@ def test_copies_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
     assert [row.split()[:5] for row in proxy.run("group", "list").splitlines() if row.startswith("proxy ")] == [
         ["proxy", "online", "online", "3", "nodes"]
     ]
-    for listing in (("group", "list"), ("resource", "list"), ("export",), ("history", "list"), ("availability",)):
+    for listing in (
+        ("group", "list"),
+        ("resource", "list"),
+        ("config", "export"),
+        ("history", "list"),
+        ("group", "availability"),
+    ):
         assert "@" not in proxy.run(*listing).replace("root@", "")
     assert [one["state"] for one in shown(proxy, "proxy")["copies"]["nodes"]] == ["online"] * 3
     assert shown(proxy, "proxy@node2")["owner"] == "node2"

@@ -19,6 +19,7 @@ EMPTY_HAS_A_MEANING = {
     "depends_on": "no dependencies",
     "groups": "a set without groups",
     "metric": "the default",
+    "parent": "a fault domain that is in no other",
     **{definition.name: "the default" for definition in RESOURCE_PROPERTIES},
 }
 REFUSED_ELSEWHERE = {

@@ -32,76 +32,67 @@ CHANGES: Final = (
 )
 
 QUERIES: Final = {
-    "alert list --history": ("", "group web is not online"),
-    "alert list": ("", "ops@example.org"),
-    "alert list": ("ops", "ops@example.org"),
-    "alert test": ("ops", "ops"),
-    "availability": ("", "web"),
-    "node check list": ("", "gateway"),
-    "node check list": ("gateway", "ping://192.0.2.1"),
-    "cluster certificate": ("", "none, because the cluster has no address of its own"),
-    "logs": ("site", "has not logged anything"),
-    "status": ("", "alpha"),
-    "console": ("", "/sign-in?code="),
-    "drill list": ("", "succeeded"),
-    "explain group": ("web", "node1"),
-    "explain node": ("node1", "it is the coordinator of the cluster"),
-    "explain resource": ("site", "it is restarted on its node"),
-    "cluster fault-domain list": ("", "berlin"),
-    "fence list": ("", "off node3: succeeded"),
-    "fence list": ("pdu", "plug 7"),
-    "fence test": ("pdu", "it reports the state of every plug"),
-    "forecast": ("", "node1"),
-    "group list": ("", "web"),
-    "group show": ("web", "site"),
-    "cluster group-set list": ("", "groups starting or online: 1 of 1, plus 20 s"),
-    "cluster group-set list": ("front", "groups starting or online: 1 of 1, plus 20 s"),
-    "history list": ("", "pdu"),
-    "logs --runs": ("job", "(none)"),
-    "incident list": ("", "node2 failed: power"),
-    "incident show": ("7", "node2 failed: power"),
-    "network list --interfaces": ("", "127.0.2.3"),
-    "network list --interfaces": ("'node1 - eth1'", "127.0.2.1"),
-    "network list": ("", "3 of 3 up"),
-    "network list --matrix": ("", "node1 · 0.40 ms, 10% lost lost for 4.2 s"),
-    "network list": ("b", "127.0.2.0/24"),
-    "node list": ("", "node3"),
-    "node show": ("node2", "node2"),
-    "cluster operations": ("", "no operation is under way"),
-    "properties": ("group web", "priority"),
-    "quorum show": ("", "node1"),
-    "quorum show --without": ("node2", "node2"),
-    "resource dependencies --check": ("site log", "site"),
-    "resource checkpoints": ("site", "/srv/site.conf no not yet"),
-    "resource dependencies --impact": ("site", "site"),
-    "resource list": ("", "site"),
-    "resource show": ("site", "/bin/true"),
-    "token list": ("", "(none)"),
-    "resource type list": ("", "generic_application"),
-    "resource type show": ("generic_application", "command_line"),
-    "user list": ("", "(none)"),
-    "user list --sessions": ("", "(none)"),
-    "what-if --domain-loss": ("berlin", "web"),
-    "node drain --dry-run": ("node1", "web"),
-    "what-if --node-loss": ("node1", "web"),
-    "what-if --quorum-loss": ("", "nothing was changed"),
-    "what-if --site-loss": ("berlin", "web"),
+    "alert list": "ops@example.org",
+    "alert list --history": "group web is not online",
+    "alert list ops": "ops@example.org",
+    "alert test ops": "ops",
+    "cluster certificate": "none, because the cluster has no address of its own",
+    "cluster fault-domain list": "berlin",
+    "cluster group-set list": "groups starting or online: 1 of 1, plus 20 s",
+    "cluster group-set list front": "groups starting or online: 1 of 1, plus 20 s",
+    "cluster operations": "no operation is under way",
+    "config show group web": "priority",
+    "console": "/sign-in?code=",
+    "drill list": "succeeded",
+    "explain group web": "node1",
+    "explain node node1": "it is the coordinator of the cluster",
+    "explain resource site": "it is restarted on its node",
+    "fence list": "off node3: succeeded",
+    "fence list pdu": "plug 7",
+    "fence test pdu": "it reports the state of every plug",
+    "group availability": "web",
+    "group list": "web",
+    "group show web": "site",
+    "history list": "pdu",
+    "incident list": "node2 failed: power",
+    "incident show 7": "node2 failed: power",
+    "logs --runs job": "(none)",
+    "logs site": "has not logged anything",
+    "network list": "3 of 3 up",
+    "network list --interfaces": "127.0.2.3",
+    "network list --interfaces 'node1 - eth1'": "127.0.2.1",
+    "network list --matrix": "node1 · 0.40 ms, 10% lost lost for 4.2 s",
+    "network list b": "127.0.2.0/24",
+    "node check list": "gateway",
+    "node check list gateway": "ping://192.0.2.1",
+    "node drain --dry-run node1": "web",
+    "node list": "node3",
+    "node show node2": "node2",
+    "quorum show": "node1",
+    "quorum show --without node2": "node2",
+    "resource checkpoints site": "/srv/site.conf no not yet",
+    "resource dependencies --check site log": "site",
+    "resource dependencies --impact site": "site",
+    "resource list": "site",
+    "resource show site": "/bin/true",
+    "resource type list": "generic_application",
+    "resource type show generic_application": "command_line",
+    "status": "alpha",
+    "token list": "(none)",
+    "user list": "(none)",
+    "user list --sessions": "(none)",
+    "what-if": "node1",
+    "what-if --domain-loss berlin": "web",
+    "what-if --node-loss node1": "web",
+    "what-if --quorum-loss": "nothing was changed",
+    "what-if --site-loss berlin": "web",
 }
-"""The arguments of each command, and words of its answer."""
+"""Each command with its arguments, and words of its output."""
 
 ELSEWHERE: Final = {
-    *(
-        "cluster backup",
-        "cluster restore",
-        "cluster upgrade",
-        "diff",
-        "events",
-        "export",
-        "cluster fault-domain list --json",
-    ),
-    *("resource dependencies --group", "resource dependencies", "history diff", "history show", "support-bundle"),
-    *("token create", "user certificate", "validate", "replica list", "postgresql backup", "postgresql backup --list"),
-    *("postgresql backup --verify", "postgresql take-repository"),
+    *("cluster backup", "cluster restore", "cluster upgrade", "cluster support-bundle", "config export", "diff"),
+    *("events", "history diff", "history show", "token create", "user certificate", "validate", "replica list"),
+    *("postgresql backup", "postgresql take-repository"),
 }
 """Commands that need files or a special cluster. They have tests of their own."""
 
@@ -109,7 +100,7 @@ ELSEWHERE: Final = {
 def test_every_command_that_only_reads_is_tried() -> None:
     options = {path: {one.name for one in command.params} for path, command in COMMANDS.items()}
     reading = {path for path, names in options.items() if {"endpoint", "as_json"} <= names and "wait" not in names}
-    assert reading - ELSEWHERE == QUERIES.keys()
+    assert {path for path in reading if not any(f"{one} ".startswith(f"{path} ") for one in QUERIES)} == ELSEWHERE
 
 
 def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) -> None:
@@ -127,8 +118,8 @@ def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) ->
     line.do(add_networks(world))
     line.do(world.put((keys.SPEC_QUORUM, QuorumSpec(model="light_witness", kind="share", path="/mnt/a"))))
     world.agents.plugs = {"7": True}
-    for path, (arguments, expected) in QUERIES.items():
-        words = (*path.split(), *shlex.split(arguments))
+    for query, expected in QUERIES.items():
+        words = shlex.split(query)
         assert expected in " ".join(line.run(*words).split()), words
         assert isinstance(json.loads(line.run(*words, "--json")), dict), words
 

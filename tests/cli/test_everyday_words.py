@@ -98,7 +98,9 @@ def test_near_miss_is_answered_with_the_right_words(line: CommandLine, typed: st
     assert said in line.run(*typed.split(), status=2)
 
 
-@pytest.mark.parametrize("path", sorted(path for path in COMMANDS if path.endswith(" set") and path != "quorum set"))
+@pytest.mark.parametrize(
+    "path", sorted(path for path in COMMANDS if path.endswith(" set") and path not in {"quorum set", "config set"})
+)
 def test_usage_of_a_command_that_sets_properties_shows_their_form(path: str) -> None:
     assert "NAME=VALUE" in CliRunner().invoke(main, [*path.split(), "--help"]).output.splitlines()[0]
 

@@ -68,7 +68,7 @@ def test_value_of_a_secret_is_never_shown_logged_or_recorded(
     line.do(run_in_host(line, None, ReportedState.CANNOT_HERE))
     change = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]
     for words in (
-        "resource show site", "resource list", "group show web", "status", "explain group web", "properties",
+        "resource show site", "resource list", "group show web", "status", "explain group web", "config show",
         "explain resource site", "fence list", "fence list pdu", f"history show {change}", "history diff 1",
     ):  # fmt: skip
         assert line.run(*words.split(), "--json")

@@ -43,6 +43,16 @@ def test_log_has_the_last_lines_of_one_resource_and_names_missing_nodes(line: Co
     assert "\x1b" not in second
 
 
+def test_log_of_a_group_merges_those_of_its_resources(line: CommandLine, server: str) -> None:
+    line.run("resource", "copy", "server", "helper")
+    helper = json.loads(line.run("resource", "show", "helper", "--json"))["id"]
+    write_log(
+        line, "service.log", *((one, at, "info", "up") for at, one in enumerate((server, server, helper, server)))
+    )
+    shown = line.run("logs", "web", "-n", "3").splitlines()
+    assert [one.partition("node1  ")[2] for one in shown] == ["server: up", "helper: up", "server: up"]
+
+
 def test_following_the_log_prints_each_line_once(
     line: CommandLine, server: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -35,7 +35,7 @@ def line(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
         "explain group web",
         "node show node1",
         "history list",
-        "forecast",
+        "what-if",
         "group start web --dry-run",
     ],
 )

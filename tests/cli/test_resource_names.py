@@ -29,6 +29,9 @@ MORE_WORDS = {
     "resource depends-on --remove": ("disk",),
     "resource checkpoints --add": ("/srv/state/of/server",),
     "resource checkpoints --remove": ("/srv/state/of/server",),
+    "resource dependencies --impact": (),
+    "explain": (),
+    "explain resource": (),
     "resource copy": ("copy",),
     "resource move-to-group": ("spare",),
     "config rename resource": ("other",),
@@ -72,12 +75,12 @@ def commands_about_a_resource(group: click.Group = main, path: str = "") -> Iter
         arguments = [one.metavar for one in command.params if isinstance(one, click.Argument)]
         if isinstance(command, click.Group):
             yield from commands_about_a_resource(command, f"{path}{name} ")
-        elif arguments[:1] == ["RESOURCE"] and name != "create":
+        elif arguments[:1] in (["RESOURCE"], ["GROUP|RESOURCE"]) and name != "create":
             yield path + name
 
 
 def test_every_command_needs_the_group_and_leaves_the_other_resource_alone(twins: CommandLine) -> None:
-    commands, other = sorted(commands_about_a_resource()), shown(twins, "web/server")
+    commands, other = sorted({*commands_about_a_resource(), *MORE_WORDS}), shown(twins, "web/server")
     assert len(commands) > 15, "the search finds nothing"
     for command in commands:
         words, more = command.split(), MORE_WORDS.get(command, ())

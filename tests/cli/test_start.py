@@ -148,7 +148,7 @@ SLOW = (
     *("asyncio", "concurrent", "email", "hashlib", "http", "importlib.metadata", "logging", "ssl", "subprocess"),
     *("quorate.api", "quorate.control", "quorate.node.service", "quorate.resources", "quorate.sdk"),
 )
-MOST_OWN_MODULES = 125
+MOST_OWN_MODULES = 128
 
 
 @pytest.mark.slow

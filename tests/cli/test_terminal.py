@@ -35,7 +35,7 @@ def only_text(output: str) -> bool:
 
 def test_control_characters_in_texts_of_users_are_escaped_in_the_output(line: CommandLine) -> None:
     line.run("cluster", "set", f"description={HOSTILE}")
-    for words in (("history", "list"), ("properties", "cluster"), ("history", "diff", "1")):
+    for words in (("history", "list"), ("config", "show", "cluster"), ("history", "diff", "1")):
         shown = line.run(*words)
         assert only_text(shown), words
         assert HARMLESS in shown, words

@@ -22,9 +22,9 @@ CODES = {
     "cluster start": "force_quorum_missing",
     "group delete --stop web": "group_deletion_not_confirmed",
     "cluster create a --node-name n --network a=1 --network a=2": "name_given_twice",
-    "set priority=1": "no_object_given",
+    "config set priority=1": "no_object_given",
     "cluster create a --node-name n --port api=x": "number_form",
-    "set group/web": "object_without_values",
+    "config set group/web": "object_without_values",
     "resource create site": "option_missing",
     "token create --nope": "option_unknown",
     "resource copy a b --call x": "pair_form",
@@ -82,7 +82,7 @@ def test_misspelt_command_or_option_is_answered_with_the_most_similar_name() -> 
           → did you mean quorate group?
         """
     ).replace("quorate has", "main has")
-    assert "did you mean --dry-run?" in shown("group", "start", "web", "--previw")
+    assert "did you mean --dry-run?" in shown("group", "start", "web", "--dry-rn")
 
 
 def test_all_wrong_pairs_of_an_option_are_reported_at_once() -> None:

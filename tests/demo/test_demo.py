@@ -55,7 +55,7 @@ def run(place: str, script: str) -> tuple[int, str]:
 def tutorial(place: str) -> str:
     """Return the commands of the page. Each runs when a reader would type it: after the group has arrived."""
     page = (CLONE / "docs/howto/five-minutes.md").read_text()
-    owners = {"power-off 2": "node[13]", "power-on 2": "node2", "heal": "node2"}
+    owners = {"power off 2": "node[13]", "power on 2": "node2", "cut --heal": "node2"}
     commands = []
     for words in re.findall(r"(?m)^\$ lab (.*)", page):
         if place == "here" or not words.startswith("cut "):

@@ -21,7 +21,9 @@ GAP: Final = "GAP"
 _PLACEHOLDER: Final = re.compile(rf"[A-Z][A-Z_-]*|.*{GAP}.*|\$.*|…|\.\.\.")
 _IN_SHELL: Final = re.compile(r"(?:^|[$#|;&] |\$\(|sudo |bin/|-- |ssh \S+ ) *quorate (?=(.*))")
 _QUOTED: Final = r"""(?<=[ =])(?:'[^']*'|"[^"]*")"""
-_END: Final = r"(?:[,:]|(?<!\.)\.)(?:\s|$)| \(| (?:and|or|on|then|with|for|instead|there|shows|runs|needs)(?![\w=-])"
+_END: Final = (
+    r"(?:[,:]|(?<!\.)\.)(?:\s|$)| \(| (?:and|or|(?<!power )on|then|with|for|instead|there|shows|runs|needs)(?![\w=-])"
+)
 """In a sentence, a command ends before a punctuation mark or one of these words."""
 _IN_SENTENCE: Final = re.compile(
     rf"""(?<![\w./=-])quorate (?!command\b|host\b|quorate-)(?=((?:{_QUOTED}|(?!{_END})[^;)`'"\n])+))"""

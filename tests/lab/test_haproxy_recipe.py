@@ -91,7 +91,7 @@ class Move:
 def test_groups_are_listed_as_the_page_shows(lab: Lab) -> None:
     expected = PAGE.partition("    $ quorate group list\n")[2].partition("\n\n")[0]
     listed = quorate_output(lab, 1, "group", "list").replace(f"node{answering(lab)}", "node1")
-    assert listed.split() == expected.split()
+    assert listed.split() == expected.replace("192.0.2.10", ADDRESS).split()
 
 
 def test_crash_of_haproxy_moves_nothing(lab: Lab) -> None:

@@ -67,7 +67,7 @@ OFF_S = 2.0
 PERSON_S = 15.0
 """Seconds without service after which the administrator reads the status."""
 REMEDY = re.compile(
-    r"quorate (?:node confirm-off (?P<off>node\d)|node clear-quarantine node\d|cluster resume-failover)"
+    r"quorate (?:node confirm-off (?P<off>node\d)|node resume --from-quarantine node\d|cluster resume-failover)"
     r"|(?P<stuck>node\d): systemctl reboot"
 )
 EDITS = (

@@ -21,16 +21,16 @@ NOTES = {
     "questions.py:ask": "the end of the line with a question that got no answer",
     "lease_question.py:with_chosen_lease": "the choices of the question after it",
     "terminal.py:say_progress": "how far a long command is",
-    "commands/create_cluster.py:report": "how far the creation of a cluster is",
-    "commands/cluster.py:upgrade": "which step of the upgrade begins",
-    "commands/support.py:support_bundle": "what is missing in the archive",
-    "commands/history.py:list_changes": "how many changes are not shown",
-    "commands/resource_type.py:report": "which rule is checked on a machine",
+    "commands/cluster/create_cluster.py:report": "how far the creation of a cluster is",
+    "commands/cluster/cluster.py:upgrade": "which step of the upgrade begins",
+    "commands/cluster/support.py:support_bundle": "what is missing in the archive",
+    "commands/config/history.py:list_changes": "how many changes are not shown",
+    "commands/services/resource_type.py:report": "which rule is checked on a machine",
     "database_jobs.py:run_job": "how far a backup or a restore is",
     "database_jobs.py:confirm_adoption": "what the question after it is about",
-    "commands/postgresql.py:restore": "how to use the restored data later",
+    "commands/databases/postgresql.py:restore": "how to use the restored data later",
     "other_machines.py:say_step": "what a long command does at the moment",
-    "commands/this_machine.py:enrol": "what the command waits for",
+    "commands/nodes/this_machine.py:enrol": "what the command waits for",
 }
 """The functions that print to standard error, and what they print there."""
 

@@ -162,7 +162,7 @@ def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
     if keep:
         say("The cluster is still running. Try:")
         sudo = "sudo " if os.geteuid() == 0 and "SUDO_USER" in os.environ else ""
-        for words in ("exec 1 -- quorate status", "exec 1 -- quorate explain group web", "power-off 2", "down"):
+        for words in ("exec 1 -- quorate status", "exec 1 -- quorate explain group web", "power off 2", "down"):
             say(f"  {sudo}.venv/bin/quorate lab {words}")
     return 0
 

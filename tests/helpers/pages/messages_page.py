@@ -40,7 +40,7 @@ KINDS = {
 MEANINGS = {
     "Errors and warnings": "An error stops a request. A warning is only shown.",
     "Reasons": "`quorate explain` shows why a group is on its node, why it does not start or move, and what helps.",
-    "Events": "`quorate events` shows changes as they happen. `quorate incident show` shows the steps of a failure.",
+    "Events": "`quorate events` shows recent changes. `quorate incident show` shows the steps of a failure.",
 }
 
 

@@ -20,7 +20,7 @@ LIMIT_S = 90.0
 COMMAND = re.compile(
     r"(?:(?P<node>node\d)(?: on its machine)?: )?\bquorate (?P<words>[a-z](?:(?!\. |, |: )[^;()`\n])*)"
 )
-READ_ONLY = re.compile(r"status\b|explain |what-if |forecast|\S+ (show|list|status)\b")
+READ_ONLY = re.compile(r"status\b|explain |what-if\b|(node check|resource type|\S+) (show|list|status)\b")
 
 
 class Command(NamedTuple):
