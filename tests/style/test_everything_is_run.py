@@ -10,6 +10,7 @@ CALLERS: Final = {
     "tests/lab/tools/test_scripts.py": (
         *("scripts/conformance", "scripts/messages", "scripts/properties", "scripts/type-reference"),
         *("scripts/promise-names", "scripts/simulate", "scripts/console-picture", "scripts/failover-picture"),
+        "scripts/command-reference",
     ),
     "tests/packaging/test_first_build.py": ("scripts/on-debian", "packaging/build", "packaging/python"),
     "tests/demo/test_demo.py": ("scripts/restricted",),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterable, Iterator
 from inspect import cleandoc
 from pathlib import Path
@@ -81,5 +82,8 @@ def _markdown(text: str) -> str:
 
 
 if __name__ == "__main__":
-    PAGE.write_text(page())
-    CHANGELOG.write_text(changelog())
+    for target, current in ((PAGE, page()), (CHANGELOG, changelog())):
+        if "--check" not in sys.argv[1:]:
+            target.write_text(current)
+        elif target.read_text() != current:
+            sys.exit(f"{target.name} is not current; run scripts/command-reference")

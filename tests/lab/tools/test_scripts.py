@@ -13,7 +13,14 @@ pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
 
 
 @pytest.mark.parametrize(
-    "script", ["scripts/conformance", "scripts/messages", "scripts/properties", "scripts/type-reference"]
+    "script",
+    [
+        "scripts/conformance",
+        "scripts/messages",
+        "scripts/properties",
+        "scripts/type-reference",
+        "scripts/command-reference",
+    ],
 )
 def test_script_finds_that_its_page_is_current(script: str) -> None:
     output_of(ROOT / script, "--check")

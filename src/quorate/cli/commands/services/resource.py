@@ -95,7 +95,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
 def fail(session: Session, name: str) -> None:
     r"""Treat a resource as failed, to test a failover.
 
-    The cluster terminates the resource and counts a failure. The restart settings of the resource decide if the resource
+    The cluster terminates the resource and counts a failure. The restart settings of the resource decide if it
     restarts, or if its group moves to another node. The command is refused if the resource is not online.
 
     \b
