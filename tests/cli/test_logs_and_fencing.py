@@ -43,6 +43,16 @@ def test_log_has_the_last_lines_of_one_resource_and_names_missing_nodes(line: Co
     assert "\x1b" not in second
 
 
+def test_log_of_a_group_merges_those_of_its_resources(line: CommandLine, server: str) -> None:
+    line.run("resource", "copy", "server", "helper")
+    helper = json.loads(line.run("resource", "show", "helper", "--json"))["id"]
+    write_log(
+        line, "service.log", *((one, at, "info", "up") for at, one in enumerate((server, server, helper, server)))
+    )
+    shown = line.run("logs", "web", "-n", "3").splitlines()
+    assert [one.partition("node1  ")[2] for one in shown] == ["server: up", "helper: up", "server: up"]
+
+
 def test_following_the_log_prints_each_line_once(
     line: CommandLine, server: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,7 +106,7 @@ def test_node_is_fenced_by_the_next_level_if_a_device_fails(line: CommandLine) -
     assert "fence_of_own_node" in line.run("node", "fence", "node1", "--yes", status=2)
     assert "did not power off node2: no plug 9" in line.run("node", "fence", "node2", "--yes", status=1)
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2", "--level", "2")
-    line.run("node", "fence", "node2", "--preview")
+    line.run("node", "fence", "node2", "--dry-run")
     assert "question_not_answered" in line.run("node", "fence", "node2", status=2)
     assert agents.plugs["2"]
     assert line.run("node", "fence", "node2", "--yes", "--reason", "it hangs") == "node2: fenced\n"

@@ -35,8 +35,8 @@ def line(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
         "explain group web",
         "node show node1",
         "history list",
-        "forecast",
-        "group start web --preview",
+        "what-if",
+        "group start web --dry-run",
     ],
 )
 def test_command_says_once_that_its_states_are_outdated(line: CommandLine, words: str) -> None:

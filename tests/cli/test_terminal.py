@@ -35,7 +35,7 @@ def only_text(output: str) -> bool:
 
 def test_control_characters_in_texts_of_users_are_escaped_in_the_output(line: CommandLine) -> None:
     line.run("cluster", "set", f"description={HOSTILE}")
-    for words in (("history", "list"), ("properties", "cluster"), ("history", "diff", "1")):
+    for words in (("history", "list"), ("config", "show", "cluster"), ("history", "diff", "1")):
         shown = line.run(*words)
         assert only_text(shown), words
         assert HARMLESS in shown, words
@@ -66,14 +66,14 @@ def test_every_help_text_is_shown_on_a_terminal_without_unicode() -> None:
 
 def test_problems_and_views_are_shown_on_a_terminal_without_unicode(line: CommandLine) -> None:
     assert "  -> " in line.run("group", "show", "nothing", status=2, charset="iso-8859-1")
-    for words in (("status",), ("network", "matrix"), ("explain", "group", "web"), ("quorum", "show")):
+    for words in (("status",), ("network", "list", "--matrix"), ("explain", "group", "web"), ("quorum", "show")):
         line.run(*words, charset="iso-8859-1")
 
 
 def test_output_is_only_ascii_in_the_c_locale(tmp_path: Path) -> None:
     environment = {**os.environ, "QUORATE_ROOT": str(tmp_path), "LC_ALL": "C"}
     told = subprocess.run(
-        [sys.executable, "-m", "quorate", "cluster", "show-copy"],
+        [sys.executable, "-m", "quorate", "cluster", "show-snapshot"],
         capture_output=True, env=environment, check=False, timeout=240,
     )  # fmt: skip
     assert (told.returncode, told.stdout) == (2, b"")

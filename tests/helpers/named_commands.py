@@ -13,6 +13,7 @@ from typing import Final
 import click
 
 from quorate.cli.main import main
+from quorate.cli.old_names import translate
 from quorate.model.problems import Refused
 
 GAP: Final = "GAP"
@@ -20,7 +21,9 @@ GAP: Final = "GAP"
 _PLACEHOLDER: Final = re.compile(rf"[A-Z][A-Z_-]*|.*{GAP}.*|\$.*|…|\.\.\.")
 _IN_SHELL: Final = re.compile(r"(?:^|[$#|;&] |\$\(|sudo |bin/|-- |ssh \S+ ) *quorate (?=(.*))")
 _QUOTED: Final = r"""(?<=[ =])(?:'[^']*'|"[^"]*")"""
-_END: Final = r"(?:[,:]|(?<!\.)\.)(?:\s|$)| \(| (?:and|or|on|then|with|for|instead|there|shows|runs|needs)(?![\w=-])"
+_END: Final = (
+    r"(?:[,:]|(?<!\.)\.)(?:\s|$)| \(| (?:and|or|(?<!power )on|then|with|for|instead|there|shows|runs|needs)(?![\w=-])"
+)
 """In a sentence, a command ends before a punctuation mark or one of these words."""
 _IN_SENTENCE: Final = re.compile(
     rf"""(?<![\w./=-])quorate (?!command\b|host\b|quorate-)(?=((?:{_QUOTED}|(?!{_END})[^;)`'"\n])+))"""
@@ -45,12 +48,15 @@ def in_console(page: str) -> Iterator[str]:
 
 
 @cache
-def fault_of(line: str, *, is_whole: bool = True) -> str:
-    """Return why the command line refuses these words. A command that is not whole may lack arguments."""
+def fault_of(line: str, *, is_whole: bool = True, allows_old_names: bool = False) -> str:
+    """Return why these words are refused or deprecated. A command that is not whole may lack arguments."""
     shell = shlex.shlex(line, posix=True, punctuation_chars=True)
     shell.whitespace_split = True
     try:
         words = list(itertools.takewhile(lambda word: not re.fullmatch(r"[|&;<>()]+", word), shell))
+        words, replaced = translate(main, words)
+        if replaced and not allows_old_names:
+            return f"deprecated: {replaced}"
         _parse(main, words, is_whole=is_whole and not {"…", "..."} & {*words})
     except click.ClickException as refusal:
         if line.endswith(GAP) and not fault_of(line.removesuffix(GAP), is_whole=is_whole):

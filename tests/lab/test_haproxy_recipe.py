@@ -62,7 +62,7 @@ def lab() -> Iterator[Lab]:
         recipe = PAGE.partition("Then run on any node:\n\n")[2].partition("\n\n")[0]
         for line in recipe.replace("192.0.2.10", ADDRESS).replace("192.0.2.1", gateway).splitlines():
             quorate_output(made, 1, *shlex.split(line)[1:])
-        until("the check has passed", lambda: "node3" in quorate_output(made, 1, "check", "list"), LIMIT_S)
+        until("the check has passed", lambda: "node3" in quorate_output(made, 1, "node", "check", "list"), LIMIT_S)
         yield made
 
 
@@ -91,7 +91,7 @@ class Move:
 def test_groups_are_listed_as_the_page_shows(lab: Lab) -> None:
     expected = PAGE.partition("    $ quorate group list\n")[2].partition("\n\n")[0]
     listed = quorate_output(lab, 1, "group", "list").replace(f"node{answering(lab)}", "node1")
-    assert listed.split() == expected.split()
+    assert listed.split() == expected.replace("192.0.2.10", ADDRESS).split()
 
 
 def test_crash_of_haproxy_moves_nothing(lab: Lab) -> None:

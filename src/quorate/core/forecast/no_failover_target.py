@@ -1,6 +1,6 @@
 """Find the groups that no other node could take if their node were lost, for the cluster status.
 
-The result is the same as that of `quorate forecast`, because both use `losses`. In a large cluster, forecasts for all
+The result is the same as that of `quorate what-if`, because both use `losses`. In a large cluster, forecasts for all
 nodes would take too long, so each group is checked in isolation. That search ignores that several groups may compete
 for the same capacity, or that moves of other groups may free some.
 

@@ -1,1 +1,1 @@
-"""Tests a resource type on a lab machine: `quorate type check --lab`."""
+"""Tests a resource type on a lab machine: `quorate resource type check --lab`."""

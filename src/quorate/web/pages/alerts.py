@@ -124,7 +124,7 @@ def _options(wanted: NewAlertReceiver, present: NewAlertReceiver) -> Iterator[st
     """Yield the CLI options that turn `present` into `wanted`. The CLI reads each secret from a file."""
     for name in _SETTINGS:
         if getattr(wanted, name) != getattr(present, name):
-            yield from (f"--{name}", getattr(wanted, name) or "-")
+            yield from ("--mode" if name == "way" else f"--{name}", getattr(wanted, name) or "-")
     for name in wanted.secrets:
         yield from ("--secret-file", f"{name}=FILE")
 

@@ -1,0 +1,211 @@
+"""The commands `quorate cluster backup` and `quorate cluster show-snapshot`, which write, check and show backups.
+
+Every node keeps a snapshot of the cluster database (`node.tasks.local_copy`). To show it, no cluster must run.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from quorate.cli.secret_files import key_of_backup, pass_phrase_options
+from quorate.cli.session import Session, local, not_empty, print_problem, reads, refuse_options
+from quorate.cli.terminal import print_page, say
+from quorate.model.shown_text import counted
+
+if TYPE_CHECKING:
+    from quorate.control.backup.local_copy import LocalCopyView
+    from quorate.model.backup.archive import Backup, BackupManifest, BackupRequest
+
+
+@click.command("backup")
+@click.option(
+    "--to",
+    "target",
+    callback=not_empty,
+    metavar="DIR|FILE",
+    help="Write the backup to this file, or to a new file in this directory.",
+)
+@click.option("--check", "checked", metavar="FILE", help="Check if this backup is complete and can be restored.")
+@pass_phrase_options
+@click.option(
+    "--reason",
+    default="",
+    metavar="TEXT",
+    help="Record this reason for the backup. `quorate history list` shows the reason.",
+)
+@reads
+def backup(
+    session: Session, target: str | None, checked: str | None, pass_phrase_file: str | None, ask: bool, reason: str
+) -> None:
+    r"""Back up the cluster database, or check a backup.
+
+    Specify either --to or --check. The backup is one file on this machine. The backup also contains the saved files of
+    resources (checkpoints). Passwords and other secrets are included only if you give a passphrase.
+
+    Groups keep running during the backup. An existing file is replaced. Keep the backup secret, because it contains the
+    whole configuration.
+
+    \b
+    Examples:
+      quorate cluster backup --to /var/backups/alpha.tar --passphrase
+      quorate cluster backup --check /var/backups/alpha.tar
+    """
+    if (target is None) == (checked is None):
+        from quorate.model.problems import Refused, error
+
+        raise Refused([error("backup_action_form")])
+    if checked is not None:
+        refuse_options("with --check", "pass_phrase_file", "ask", "reason")
+        _check(session, Path(checked))
+    elif target is not None:
+        from quorate.adapters.sealing import new_key_parameters
+        from quorate.model.backup.archive import BackupRequest
+
+        form = new_key_parameters()
+        key = key_of_backup(pass_phrase_file, form, ask=ask, new=True)
+        _write(session, target, BackupRequest(pass_phrase=form, key=key) if key else BackupRequest(), reason)
+
+
+def _write(session: Session, target: str, request: BackupRequest, reason: str) -> None:
+    from quorate.adapters.backup_files import target_problems, write_backup
+    from quorate.model.backup.archive import BackupArchive
+    from quorate.model.problems import Refused
+
+    target_path = Path(target)
+    problems = target_problems(target_path / "x" if target.endswith("/") else target_path)
+    if problems:
+        raise Refused(problems)
+    query = {"reason": reason} if reason else {}
+    answer = session.cluster.ask(BackupArchive, "POST", "cluster", "backup", body=request, query=query)
+    path = write_backup(target_path, answer.manifest, answer.archive)
+    if session.as_json:
+        return session.print_json({"path": str(path), "manifest": answer.manifest})
+    manifest = answer.manifest
+    say(
+        f"{path}: backup of cluster {manifest.cluster_name} at revision {manifest.revision},"
+        f" {counted(manifest.entries, 'key')}"
+    )
+    _print_secrets(manifest)
+
+
+def _check(session: Session, path: Path) -> None:
+    from quorate.control.backup.restore_checks import object_problems
+    from quorate.control.backup.restore_selection import read_contents
+    from quorate.model.problems import Problem, Refused, has_errors
+    from quorate.node.service.resource_types import InstalledTypes
+
+    backup = read_valid_backup(path)[0]
+    problems: list[Problem] = []
+    problems += object_problems(backup, read_contents(backup, problems), InstalledTypes())
+    if has_errors(problems):
+        raise Refused(problems)
+    manifest = backup.manifest
+    if session.as_json:
+        return session.print_json(manifest)
+    for problem in problems:
+        print_problem(problem)
+    say(
+        f"{path}: complete and undamaged backup of cluster {manifest.cluster_name} ({manifest.cluster_id}),"
+        f" {counted(manifest.entries, 'key')} at revision {manifest.revision}, made {manifest.at} on {manifest.node}"
+    )
+    _print_secrets(manifest)
+
+
+def _print_secrets(manifest: BackupManifest) -> None:
+    if manifest.missing_secrets:
+        say(f"secrets that are not in the backup: {', '.join(manifest.missing_secrets)}")
+    elif manifest.pass_phrase is not None:
+        say("to restore the secrets of this backup, you need its pass phrase")
+
+
+def read_valid_backup(path: Path) -> tuple[Backup, bytes]:
+    """Return the backup in a file, and the bytes of the file. Raise Refused if the file is corrupt or unreadable."""
+    from quorate.adapters.backup_files import read_backup
+    from quorate.model.base import Damaged
+    from quorate.model.problems import Refused, error
+    from quorate.wire.backup_archive import read_archive
+
+    data = read_backup(path)
+    try:
+        return read_archive(data, str(path)), data
+    except Damaged as damaged:
+        raise Refused([error("backup_damaged", where=str(path), problem=damaged)]) from damaged
+
+
+@click.command("show-snapshot")
+@click.option("--file", "path", metavar="FILE", help="Show this snapshot or backup instead of this node's snapshot.")
+@local
+def show_snapshot(session: Session, path: str | None) -> None:
+    r"""Show this node's snapshot of the cluster database.
+
+    The command works even if the node or the whole cluster is down. The output shows the snapshot's age. Later changes
+    are missing. The snapshot is in /var/lib/quorate/copy.tar, and `quorate cluster restore` can restore it.
+
+    \b
+    Example:
+      quorate cluster show-snapshot
+    """
+    from quorate.control.backup.local_copy import view_copy
+    from quorate.model.problems import Refused, error
+    from quorate.node.config.paths import FilePaths
+
+    copy_path = Path(path) if path is not None else FilePaths.from_environment().database_copy
+    if path is None and not copy_path.exists():
+        raise Refused([error("copy_missing", where=str(copy_path), file=copy_path)])
+    found = read_valid_backup(copy_path)[0]
+    shown = view_copy(found, _age_s(found.manifest.at, copy_path))
+    if session.as_json:
+        return session.print_json(shown)
+    _print_copy(shown)
+
+
+def _age_s(at: str, copy_path: Path) -> float:
+    """Return the age of the snapshot in seconds, by this machine's clock. Raise Refused."""
+    from datetime import UTC, datetime
+
+    from quorate.model.problems import Refused, error, quoted
+
+    try:
+        return (datetime.now(UTC) - datetime.fromisoformat(at)).total_seconds()
+    except (ValueError, TypeError, OverflowError) as problem:
+        raise Refused([error("copy_time_damaged", where=str(copy_path), file=copy_path, time=quoted(at))]) from problem
+
+
+def _print_copy(shown: LocalCopyView) -> None:
+    from quorate.model.problems import warning
+    from quorate.output.page import Page, Section, Table
+
+    facts = (
+        ("cluster", f"{shown.cluster} ({shown.cluster_id})"),
+        ("as of", f"revision {shown.revision}, read by {shown.written_by} at {shown.at}"),
+        ("age", f"{_format_age(shown.age_s)}; later changes are missing"),
+        ("coordinator", f"{shown.coordinator or 'none'}, epoch {shown.epoch}"),
+    )
+    nodes = tuple(
+        (node.name, str(node.number), node.state, str(node.votes), ", ".join(node.addresses.values()))
+        for node in shown.nodes
+    )
+    groups = tuple((group.name, group.owner, group.desired_state, ", ".join(group.resources)) for group in shown.groups)
+    print_page(
+        Page(
+            (
+                Section(facts=facts),
+                Section("Nodes", table=Table(("node", "number", "state at that time", "votes", "addresses"), nodes)),
+                Section("Groups", table=Table(("group", "owner at that time", "desired", "resources"), groups)),
+            )
+        )
+    )
+    if shown.unreadable:
+        print_problem(warning("records_unreadable", records=counted(len(shown.unreadable), "record"), source="copy"))
+
+
+def _format_age(seconds: float) -> str:
+    if seconds < 0:
+        return "unknown, because the copy has a time in the future: one of the clocks is wrong"
+    for unit, size in (("days", 86_400), ("h", 3600), ("min", 60)):
+        if seconds >= 2 * size:
+            return f"{seconds / size:.0f} {unit}"
+    return f"{seconds:.0f} s"

@@ -1,0 +1,312 @@
+"""The commands `quorate cluster`: they create a cluster on this machine, and show and change its state."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NoReturn
+
+import click
+
+from quorate.cli.amounts import Amount
+from quorate.cli.commands.cluster.backup import backup, show_snapshot
+from quorate.cli.commands.cluster.create_cluster import create
+from quorate.cli.commands.cluster.force_quorum import start
+from quorate.cli.commands.cluster.restore import restore
+from quorate.cli.commands.maintenance import of_cluster
+from quorate.cli.noun import Noun
+from quorate.cli.property_values import change_properties
+from quorate.cli.session import (
+    SERVICE_RESTART_S,
+    Session,
+    changes,
+    not_empty,
+    reads,
+    refuse_options,
+    required,
+)
+from quorate.cli.stop_result import finish_after, node_ended
+from quorate.cli.terminal import say
+from quorate.model.shown_text import counted
+
+if TYPE_CHECKING:
+    from quorate.schema.changes import ChangeResponse
+
+
+PLACES = {
+    "fault-domain": "cluster.fault_domain:fault_domain",
+    "group-set": "cluster.group_set:group_set",
+    "support-bundle": "cluster.support:support_bundle",
+}
+"""The module and the name of each subcommand that is loaded on demand."""
+
+
+@click.group(cls=Noun, places=PLACES)
+def cluster() -> None:
+    """Create, show, change, back up, stop and destroy the cluster."""
+
+
+cluster.add_command(of_cluster)
+
+
+@cluster.command("set")
+@click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
+@changes
+def set_properties(session: Session, properties: tuple[str, ...]) -> None:
+    r"""Set properties of the cluster.
+
+    `quorate config show cluster` lists all properties. `NAME=` without a value restores the default.
+
+    \b
+    Example:
+      quorate cluster set history_keep_days=100
+    """
+    change_properties(session, "cluster", "NAME=VALUE", properties, "cluster")
+
+
+@cluster.command("resume-failover")
+@changes
+def resume_failover(session: Session) -> None:
+    r"""Resume failover after many nodes have failed.
+
+    If many nodes fail within a short time, the cluster suspends failover: the groups of further failed nodes do not
+    start on other nodes. The cluster properties expulsion_limit and expulsion_period_s set this limit. Find out why the
+    nodes failed before you resume failover.
+
+    \b
+    Example:
+      quorate cluster resume-failover --reason "switch replaced"
+    """
+    session.finish(session.change("POST", "cluster", "resume-failover"), "failover is resumed")
+
+
+@cluster.command("replace-keys")
+@changes
+def replace_keys(session: Session) -> None:
+    r"""Rotate the keys that all nodes share.
+
+    The nodes use these keys to authenticate each other and the witness host. Use this command after a witness host has
+    left the cluster, so that this host can no longer use the cluster database. Groups keep running. Nodes that are down
+    get the new keys when they start. Tokens that nobody has used yet stop working.
+
+    When a node is evicted, the cluster replaces the shared keys automatically. If the disk of a node was stolen, evict
+    that node, because this command does not replace the node's own key.
+
+    \b
+    Example:
+      quorate cluster replace-keys --wait
+    """
+    changed = session.change("POST", "cluster", "replace-keys")
+    session.finish(changed, "the shared keys are replaced", "the shared keys are being replaced")
+
+
+@cluster.command("certificate")
+@click.argument("certificate", required=False, metavar="[CERTIFICATE]")
+@click.argument("key", required=False, metavar="[KEY]")
+@click.option("--replace", is_flag=True, help="Replace the certificate by CERTIFICATE and KEY, or with --automatic.")
+@click.option("--automatic", is_flag=True, help="With --replace: let the cluster's CA issue the certificate again.")
+@changes
+def tls_certificate(session: Session, certificate: str | None, key: str | None, replace: bool, automatic: bool) -> None:
+    r"""Show or replace the cluster address's TLS certificate.
+
+    CERTIFICATE and KEY are PEM files. Intermediate certificates follow the certificate in its file. The key must not
+    have a passphrase. With --json, the output also contains the certificate.
+
+    \b
+    Examples:
+      quorate cluster certificate
+      quorate cluster certificate --replace cluster.pem cluster.key
+    """
+    from quorate.cli.secret_files import read_secret
+    from quorate.model.problems import Refused, error
+    from quorate.schema.cluster import ClusterCertificateView, GivenCertificate
+
+    if not replace:
+        session.only_reads("without --replace", "certificate", "key", "automatic")
+        return session.show(session.fetch(ClusterCertificateView, "cluster", "certificate"))
+    if automatic == (key is not None):
+        raise Refused([error("certificate_action_form")])
+    if certificate is None or key is None:
+        session.finish(session.change("DELETE", "cluster", "certificate"), "the cluster makes its certificate itself")
+    texts = ["\n".join(read_secret(name, path)) + "\n" for name, path in (("CERTIFICATE", certificate), ("KEY", key))]
+    request = GivenCertificate(certificate=texts[0], key=texts[1])
+    session.finish(session.change("PUT", "cluster", "certificate", body=request), "the certificate is used")
+
+
+@cluster.command()
+@click.argument("operation_id", metavar="[ID]", required=False)
+@click.option("--cancel", is_flag=True, help="Cancel the operation with this ID.")
+@changes
+def operations(session: Session, operation_id: str | None, cancel: bool) -> None:
+    r"""List the operations in progress, or cancel one.
+
+    These are moves, drains, evictions, and rebuilds of etcd members, oldest first.
+
+    You can cancel a move, a drain, or an eviction whose node still has groups. A group that has begun to move returns
+    to its node. A drained node takes groups again.
+
+    \b
+    Examples:
+      quorate cluster operations
+      quorate cluster operations --cancel 01KCZ5W3G0Q8Z4N6T1X2Y3V4W5
+    """
+    from quorate.schema.changes import OperationList
+
+    if cancel:
+        changed = session.change("POST", "operations", required(operation_id, "ID"), "cancel")
+        session.finish(changed, "the operation is cancelled")
+    session.only_reads("without --cancel", "operation_id")
+    session.show(session.fetch(OperationList, "operations"))
+
+
+@cluster.command()
+@click.option(
+    "--command",
+    required=True,
+    callback=not_empty,
+    metavar="COMMAND",
+    help="Run this command on this machine, once for each node. `{node}` stands for the name of the node, and "
+    "`{address}` for its address. No shell runs the command. For `|` or `&&`, write: sh -c '...'",
+)
+@click.option(
+    "--reboot", callback=not_empty, metavar="COMMAND", help="Also reboot the machine of each node with this command."
+)
+@click.option(
+    "--in-place",
+    is_flag=True,
+    help="Restart no node. Each node continues with the installed version, while its groups keep running.",
+)
+@click.option("--no-restart", is_flag=True, help="Only run the command. The nodes keep their version for now.")
+@click.option("--node", "nodes", multiple=True, callback=not_empty, metavar="NODE", help="Upgrade only this node.")
+@click.option("--accept-outage", is_flag=True, help="Continue even if groups are offline meanwhile.")
+@click.option(
+    "--timeout",
+    "limit_s",
+    type=Amount("s", 86_400),
+    default="15min",
+    show_default=True,
+    help="Timeout for each step.",
+)
+@reads
+def upgrade(
+    session: Session,
+    command: str,
+    reboot: str | None,
+    in_place: bool,
+    no_restart: bool,
+    nodes: tuple[str, ...],
+    accept_outage: bool,
+    limit_s: int,
+) -> None:
+    r"""Do a rolling upgrade, one node at a time.
+
+    For each node, the command waits until the cluster can do without this node. Then it runs your command, moves the
+    groups away, restarts the node, and waits until it is up again. With --in-place, the groups stay and keep running.
+
+    If a step fails, or if the cluster would lose its redundancy, the upgrade stops there. Run the same command again to
+    continue.
+
+    \b
+    Examples:
+      quorate cluster upgrade --in-place --command "ssh {node} sudo apt-get install --yes quorate"
+      quorate cluster upgrade --command "ssh {node} sudo apt-get install --yes quorate"
+      quorate cluster upgrade --command "ssh {node} sudo apt-get upgrade --yes" --reboot "ssh {node} sudo reboot"
+    """
+    from quorate.cli.rolling_upgrade import RollingUpgrade, shell_operators, unknown_placeholders
+    from quorate.model.problems import Refused, error, quoted
+
+    if wrong := unknown_placeholders(f"{command} {reboot or ''}"):
+        raise Refused([error("upgrade_placeholder", placeholder=name) for name in wrong])
+    if operators := [*shell_operators(command), *shell_operators(reboot or "")]:
+        raise Refused([error("upgrade_without_shell", operators=" ".join(operators))])
+    if no_restart:
+        refuse_options("with --no-restart", "reboot", "in_place")
+    if in_place:
+        refuse_options("with --in-place", "reboot")
+    session.patience_s = SERVICE_RESTART_S  # the service that answers may be the one that is replaced
+    steps = RollingUpgrade(
+        session,
+        command,
+        reboot or "",
+        "nothing" if no_restart else "continue" if in_place else "restart",
+        accept_outage,
+        float(limit_s),
+        lambda text: say(text, err=True),
+    )
+    order = steps.order()
+    if unknown := [name for name in nodes if name not in {node.name for node in order}]:
+        known = ", ".join(node.name for node in order)
+        raise Refused([error("name_unknown", where="node", kind="node", name=quoted(unknown[0]), known=known)])
+    wanted = [node for node in order if not nodes or node.name in nodes]
+    for node in wanted:
+        steps.upgrade(node)
+    if session.as_json:
+        return session.print_json({"upgraded": [node.name for node in wanted]})
+    say(f"{counted(len(wanted), 'node')}: done")
+
+
+@cluster.command("upgrade-level")
+@changes
+def upgrade_level(session: Session) -> None:
+    r"""Raise the functional level after an upgrade.
+
+    This enables the features of the new release. Every node must be up and run that release. Groups keep running. You
+    cannot undo this command: afterwards, nodes with an older release cannot take part in the cluster.
+
+    \b
+    Example:
+      quorate cluster upgrade-level --dry-run
+    """
+    session.finish(
+        session.change("POST", "cluster", "upgrade-level"), "all functions of the installed release are enabled"
+    )
+
+
+@cluster.command()
+@changes
+def stop(session: Session) -> None:
+    r"""Stop all nodes of the cluster.
+
+    Every node takes its groups offline, and then stops. To start the cluster again, start its nodes with `quorate node
+    run` or `systemctl start quorate`. When a majority of the voters is up, the groups that were online start again.
+
+    \b
+    Example:
+      quorate cluster stop --wait
+    """
+    changed = session.change("POST", "cluster", "stop")
+    wait_for_end(session, changed, "stopped", "is stopping; every node takes its groups offline first")
+
+
+@cluster.command()
+@click.option("--yes", is_flag=True, help="Confirm that you want to destroy the cluster. Required.")
+@changes
+def destroy(session: Session, yes: bool) -> None:
+    r"""Destroy the cluster permanently.
+
+    All groups go offline and all nodes stop. The machines of the nodes then belong to no cluster, and the files of the
+    nodes are kept under another name. If a node is down now, run `quorate node cleanup --yes` on its machine later.
+
+    \b
+    Example:
+      quorate cluster destroy --yes --wait
+    """
+    from quorate.schema.cluster import DestroyRequest
+
+    changed = session.change("POST", "cluster", "destroy", body=DestroyRequest(force=yes))
+    wait_for_end(session, changed, "destroyed", "is being destroyed; every node takes its groups offline and stops")
+
+
+def wait_for_end(session: Session, changed: ChangeResponse, done: str, begun: str) -> NoReturn:
+    """If the user asked to wait, wait until the node that has answered has stopped, too.
+
+    The answer of this node says if all other nodes have left.
+    """
+    from quorate.client.endpoints import local_socket
+
+    if session.wait_s is None or changed.outcome == "pending":
+        session.finish(changed, done, begun)
+    here = local_socket(session.endpoint) is not None
+    finish_after(session, changed, done, lambda: node_ended(session, here=here))
+
+
+for _command in (create, start, backup, restore, show_snapshot):
+    cluster.add_command(_command)

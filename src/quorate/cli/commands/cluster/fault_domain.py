@@ -1,0 +1,127 @@
+"""The commands `quorate cluster fault-domain`, for sites, racks and chassis."""
+
+from __future__ import annotations
+
+from typing import cast
+
+import click
+
+from quorate.cli.noun import Noun
+from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
+
+
+@click.group("fault-domain", cls=Noun)
+def fault_domain() -> None:
+    """Describe the sites, racks and chassis of the nodes.
+
+    The nodes of a fault domain can fail together. Groups that are kept apart run in different sites if possible,
+    otherwise in different racks or chassis.
+    """
+
+
+_DESCRIPTION = click.option("--description", default=None, metavar="TEXT", help="Set a description.")
+_LOCATION = click.option(
+    "--location", default=None, metavar="TEXT", help="Set the physical location, for example an address or a room."
+)
+
+
+@fault_domain.command("list")
+@reads
+def list_domains(session: Session) -> None:
+    r"""List all fault domains and their nodes.
+
+    With --json, the output has the format that `quorate cluster fault-domain set --from-file` reads.
+
+    \b
+    Example:
+      quorate cluster fault-domain list
+    """
+    from quorate.output.fault_domains import fault_domains_page
+    from quorate.schema.fault_domains import FaultDomainList
+
+    session.show(session.fetch(FaultDomainList, "fault-domains"), fault_domains_page)
+
+
+@fault_domain.command()
+@click.argument("name", metavar="NAME")
+@click.option("--in", "parent", callback=not_empty, metavar="PARENT", help="Put it into this site or rack.")
+@click.option(
+    "--kind",
+    type=click.Choice(["site", "rack", "chassis"]),
+    default=None,
+    help="Default: a site without --in, a rack in a site, a chassis in a rack.",
+)
+@_DESCRIPTION
+@_LOCATION
+@changes
+def create(
+    session: Session, name: str, parent: str | None, kind: str | None, description: str | None, location: str | None
+) -> None:
+    r"""Create a site, a rack or a chassis.
+
+    `quorate node set NODE fault_domain=NAME` puts a node into it.
+
+    \b
+    Example:
+      quorate cluster fault-domain create north
+      quorate cluster fault-domain create rack4 --in north
+    """
+    from quorate.model.fault_domains import FaultDomainKind
+    from quorate.schema.fault_domains import NewFaultDomain
+
+    new = NewFaultDomain(
+        name=name,
+        parent=parent or "",
+        kind=cast("FaultDomainKind | None", kind),
+        description=description or "",
+        location=location or "",
+    )
+    session.finish(session.change("POST", "fault-domains", body=new), "created")
+
+
+@fault_domain.command("set")
+@click.argument("name", metavar="NAME|FILE")
+@click.option("--to", "parent", metavar="PARENT", help="Move it, with its nodes, into this site or rack.")
+@_DESCRIPTION
+@_LOCATION
+@click.option("--from-file", is_flag=True, help="Replace all fault domains by those in FILE. `-`: standard input.")
+@changes
+def change(session: Session, /, name: str, from_file: bool, **fields: str | None) -> None:
+    r"""Move or describe a fault domain, or replace all of them.
+
+    FILE is the output of `quorate cluster fault-domain list --json`. Nodes that it does not name are then in no fault
+    domain.
+
+    \b
+    Examples:
+      quorate cluster fault-domain set rack4 --to south --location "cellar, second row"
+      quorate cluster fault-domain set --from-file places.json --dry-run
+    """
+    from quorate.model.base import Damaged, decode
+    from quorate.model.problems import Refused, error
+    from quorate.schema.fault_domains import FaultDomainChange
+
+    if not from_file:
+        changed = session.change("PATCH", "fault-domains", name, body=FaultDomainChange(**fields))
+        session.finish(changed, "changed" if fields["parent"] is None else "moved")
+    refuse_options("with --from-file", *fields)
+    try:
+        with click.open_file(name, "rb") as opened:
+            given = decode(opened.read(), dict[str, object], name)  # the cluster rejects invalid fields
+    except (OSError, Damaged) as problem:
+        why = problem.strerror if isinstance(problem, OSError) else problem
+        raise Refused([error("fault_domains_unreadable", file=name, problem=why)]) from problem
+    session.finish(session.change("PUT", "fault-domains", body=given), "imported")
+
+
+@fault_domain.command()
+@click.argument("name", metavar="NAME")
+@changes
+def delete(session: Session, name: str) -> None:
+    r"""Delete a fault domain that contains nothing.
+
+    \b
+    Example:
+      quorate cluster fault-domain delete rack4
+    """
+    session.finish(session.change("DELETE", "fault-domains", name), "deleted")

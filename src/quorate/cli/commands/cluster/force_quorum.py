@@ -1,0 +1,99 @@
+"""The command `quorate cluster start --force-quorum`, for a cluster that has permanently lost its quorum.
+
+The user must confirm the consequences first. `node.setup.force_quorum` does the work.
+"""
+
+from __future__ import annotations
+
+import os
+
+import click
+
+from quorate.cli.questions import ask
+from quorate.cli.session import Session, local, not_empty, print_problem
+from quorate.cli.terminal import say
+from quorate.model.messages.message import with_kind
+from quorate.runtime.own_programs import start_command
+
+
+@click.command("start")
+@click.option(
+    "--force-quorum",
+    is_flag=True,
+    help="Confirm that this node continues alone, with its own data. The command refuses to run without this option.",
+)
+@click.option(
+    "--without",
+    multiple=True,
+    callback=not_empty,
+    metavar="VOTER",
+    help="Declare this voter lost: a node, or `quorum` for the quorum storage or witness. Repeat the option for every "
+    "voter except this node.",
+)
+@click.option(
+    "--cluster",
+    "confirmed",
+    default="",
+    callback=not_empty,
+    metavar="NAME",
+    help="Name of the cluster, as a confirmation. By default, the command asks for the name.",
+)
+@local
+def start(session: Session, force_quorum: bool, without: tuple[str, ...], confirmed: str) -> None:
+    r"""Start a cluster that has permanently lost its quorum.
+
+    Run this command on the node with the newest data; `quorate status` names it. This node must be stopped. Changes
+    that only the lost voters have are lost.
+
+    First make sure that the lost nodes are off. If a lost node still runs, there are two clusters, and groups may run
+    twice (split brain). After the command, start this node: `systemctl start quorate`. A lost node that returns
+    discards its own data and joins again.
+
+    If a majority can still be started, do not use this command: the cluster starts when its nodes start.
+
+    \b
+    Example:
+      quorate cluster start --force-quorum --without node2 --without node3
+    """
+    import asyncio
+    from datetime import UTC, datetime
+
+    from quorate.model.problems import Refused, error, quoted, warning
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.setup.force_quorum import force_quorum as force
+    from quorate.node.setup.force_quorum_plan import plan_forcing
+
+    if not force_quorum:
+        raise Refused([error("force_quorum_missing")])
+    file_paths = FilePaths.from_environment()
+    plan = plan_forcing(file_paths, without)
+    name = plan.identity.cluster_name
+    data_at = datetime.fromtimestamp(plan.data_at_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    if not (confirmed and session.as_json):
+        lost = ", ".join(plan.names) or "none"
+        others = ", ".join(spec.name for spec in plan.replica.nodes if spec != plan.own) or "none"
+        print_problem(
+            warning("voters_declared_lost", node=plan.own.name, cluster=name, voters=lost, at=data_at, others=others)
+        )
+        if plan.light_lost:
+            print_problem(warning("light_witness_record_stays"))
+    if not confirmed:
+        confirmed = ask("Type the name of the cluster to confirm that the absent nodes are off", f"--cluster {name}")
+    if confirmed != name:
+        raise Refused([error("cluster_name_differs", given=quoted(confirmed), cluster=name)])
+    at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
+    author = os.environ.get("SUDO_USER") or "root"
+
+    def report(text: str) -> None:
+        if not session.as_json:
+            say(text)
+
+    revision = asyncio.run(force(file_paths, plan, author=author, at=at, say=report))
+    if session.as_json:
+        return session.print_json(
+            {"cluster": name, "node": plan.own.name, "without": plan.names, "revision": revision, "data_at": data_at}
+        )
+    say(f"cluster {name} now uses the data of {with_kind(plan.own.name)}, at revision {revision}")
+    say(f"next: start this node: {start_command()}")
+    say("the other nodes set their own data aside and join as soon as they hear this node")
+    say("start a lost node only while it can reach this node; otherwise it may run the groups a second time")

@@ -1,0 +1,167 @@
+"""The commands `quorate cluster group-set`, for group sets."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import ParamSpec, TypeVar
+
+import click
+
+from quorate.cli.amounts import Amount
+from quorate.cli.noun import Noun
+from quorate.cli.session import Session, changes, reads, split_names
+
+P = ParamSpec("P")
+R = TypeVar("R")
+STARTUP_SETTINGS = {"delay": 1, "online": 2}
+
+
+@click.group("group-set", cls=Noun)
+def group_set() -> None:
+    """Create sets of groups that other groups wait for.
+
+    If a group depends on a group set, the group starts only when the set is ready.
+    """
+
+
+def _set_options(function: Callable[P, R]) -> Callable[P, R]:
+    options = (
+        click.option(
+            "--groups",
+            default=None,
+            metavar="GROUP,GROUP",
+            help="Put exactly these groups into the set. A group can be in only one set.",
+        ),
+        click.option(
+            "--depends-on",
+            default=None,
+            metavar="EXPRESSION",
+            help='Start the groups of this set only after these other sets are ready, for example "databases and '
+            'files".',
+        ),
+        click.option(
+            "--global/--not-global",
+            "is_global",
+            default=None,
+            help="Let all groups outside the set wait for the set before they start. Default for a new set: only "
+            "groups that depend on the set wait.",
+        ),
+        click.option(
+            "--ready",
+            type=click.Choice(list(STARTUP_SETTINGS)),
+            default=None,
+            help="Count a group of the set as ready as soon as it begins to start (delay), or only when it is online "
+            "(online). Default for a new set: delay.",
+        ),
+        click.option(
+            "--count",
+            default=None,
+            metavar="N|majority|all",
+            help="Count the set as ready when this number of its groups is ready. Default for a new set: all.",
+        ),
+        click.option(
+            "--delay",
+            "delay_s",
+            type=Amount("s"),
+            default=None,
+            help="When enough groups of the set are ready, wait this long before the set itself counts as ready. "
+            "Default for a new set: 20s.",
+        ),
+        click.option("--description", default=None, metavar="TEXT", help="Set a description."),
+    )
+    for option in reversed(options):  # the help text lists the option first that is added last
+        function = option(function)
+    return function
+
+
+def _request(
+    name: str,
+    groups: str | None,
+    depends_on: str | None,
+    is_global: bool | None,
+    ready: str | None,
+    count: str | None,
+    delay_s: int | None,
+    description: str | None,
+) -> object:
+    from quorate.model.problems import Refused, error, quoted
+    from quorate.schema.group_sets import ALL_GROUPS, GroupSetRequest
+
+    counts = {"majority": 0, "all": ALL_GROUPS}
+    if count is not None and count not in counts and not count.isdigit():
+        raise Refused([error("startup_count_form", count=quoted(count))])
+    return GroupSetRequest(
+        name=name,
+        groups=split_names(groups) if groups is not None else None,
+        depends_on=depends_on,
+        is_global=is_global,
+        startup_setting=STARTUP_SETTINGS[ready] if ready is not None else None,
+        startup_count=None if count is None else counts.get(count, int(count) if count.isdigit() else 0),
+        startup_delay_s=delay_s,
+        description=description,
+    )
+
+
+@group_set.command()
+@click.argument("name", metavar="SET")
+@_set_options
+@changes
+def create(session: Session, /, name: str, **settings: object) -> None:
+    r"""Create a group set.
+
+    `quorate group depends-on` lets other groups wait for the set before they start.
+
+    \b
+    Example:
+      quorate cluster group-set create databases --groups db1,db2 --ready online
+    """
+    session.finish(session.change("POST", "sets", body=_request(name, **settings)), "created")  # type: ignore[arg-type]
+
+
+@group_set.command("set")
+@click.argument("name", metavar="SET")
+@_set_options
+@changes
+def change(session: Session, /, name: str, **settings: object) -> None:
+    r"""Change a group set.
+
+    Settings that you do not specify stay the same. Groups that run are not affected.
+
+    \b
+    Example:
+      quorate cluster group-set set databases --count majority --delay 10s
+    """
+    session.finish(session.change("PATCH", "sets", name, body=_request("", **settings)), "changed")  # type: ignore[arg-type]
+
+
+@group_set.command()
+@click.argument("name", metavar="SET")
+@changes
+def delete(session: Session, name: str) -> None:
+    r"""Delete a group set, but not its groups.
+
+    The command is refused if a group or another group set depends on this set.
+
+    \b
+    Example:
+      quorate cluster group-set delete databases
+    """
+    session.finish(session.change("DELETE", "sets", name), "deleted")
+
+
+@group_set.command("list")
+@click.argument("name", metavar="[SET]", required=False)
+@reads
+def list_sets(session: Session, name: str | None) -> None:
+    r"""List the group sets.
+
+    With SET, show only this set.
+
+    \b
+    Examples:
+      quorate cluster group-set list
+      quorate cluster group-set list databases
+    """
+    from quorate.schema.group_sets import GroupSetList, GroupSetView
+
+    session.show(session.fetch(GroupSetList, "sets") if name is None else session.fetch(GroupSetView, "sets", name))

@@ -1,0 +1,132 @@
+"""The command `quorate cluster restore`, which restores the configuration from a backup."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from quorate.cli.commands.cluster.backup import read_valid_backup
+from quorate.cli.exit_statuses import Exit
+from quorate.cli.secret_files import key_of_backup, pass_phrase_options
+from quorate.cli.session import Session, parse_pairs, print_problem, reads
+from quorate.cli.terminal import say
+from quorate.model.shown_text import counted
+
+if TYPE_CHECKING:
+    from quorate.model.backup.archive import Backup
+    from quorate.model.backup.restore import RestoreAnswer
+
+ANSWER_LIMIT_S = 600.0
+"""The longest wait for the answer, in seconds. The restore takes groups offline one after the other."""
+
+
+@click.command("restore")
+@click.argument("file", type=click.Path(path_type=Path))
+@click.option("--dry-run", "preview", is_flag=True, help="Only show what the restore would add, change and remove.")
+@click.option("--yes", is_flag=True, help="Confirm the restore. This is needed while other nodes are up.")
+@click.option("--force", is_flag=True, help="Stop the groups that change, if they are online. Includes --yes.")
+@click.option(
+    "--as-they-were",
+    "restore_group_states",
+    is_flag=True,
+    help="Bring each group online or offline, as it was at the time of the backup. By default, groups that change "
+    "stay offline.",
+)
+@click.option(
+    "--map-node",
+    "mapped",
+    multiple=True,
+    metavar="OLD=NEW",
+    help="Use node NEW wherever the backup names node OLD. Repeat the option for more nodes.",
+)
+@pass_phrase_options
+@click.option(
+    "--reason",
+    default="",
+    metavar="TEXT",
+    help="Record this reason for the restore. `quorate history list` shows the reason.",
+)
+@reads
+def restore(
+    session: Session,
+    file: Path,
+    preview: bool,
+    yes: bool,
+    force: bool,
+    restore_group_states: bool,
+    mapped: tuple[str, ...],
+    pass_phrase_file: str | None,
+    ask: bool,
+    reason: str,
+) -> None:
+    r"""Restore the configuration of the cluster from a backup.
+
+    Groups, resources, names and properties become what they were in the backup. Objects that are not in the backup are
+    removed. Nodes and votes do not change, and groups stay on their nodes.
+
+    Groups that change must be offline, and stay offline afterwards. Other groups keep running. Secrets keep their
+    current values if they are not in the backup, or if you do not give the passphrase of the backup.
+
+    \b
+    Examples:
+      quorate cluster restore /var/backups/alpha.tar --dry-run
+      quorate cluster restore /var/backups/alpha.tar --yes
+    """
+    from quorate.model.backup.restore import RestoreAnswer, RestoreRequest
+
+    backup = read_valid_backup(file)[0]
+    form = backup.manifest.pass_phrase
+    request = RestoreRequest(
+        archive=_without_unused_entries(backup),
+        key=key_of_backup(pass_phrase_file, form, ask=ask) if form is not None else "",
+        preview=preview,
+        confirmed=yes,
+        force=force,
+        restore_group_states=restore_group_states,
+        map_nodes=parse_pairs("--map-node", mapped),
+    )
+    query = {"reason": reason} if reason else {}
+    answer = session.cluster.ask(
+        RestoreAnswer, "POST", "cluster", "restore", body=request, query=query, answer_limit_s=ANSWER_LIMIT_S
+    )
+    _print(session, answer)
+
+
+def _without_unused_entries(backup: Backup) -> bytes:
+    """Return the backup as an archive that contains only the entries that a restore reads.
+
+    The history of changes can be long and is not sent.
+    """
+    from quorate.control.backup.restore_selection import restorable
+    from quorate.model.base import replace
+    from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
+
+    entries = restorable(backup.entries)
+    lines = entry_lines(entries)
+    manifest = replace(backup.manifest, entries=len(entries), size_bytes=len(lines), sha256=entries_digest(lines))
+    return write_archive(manifest, lines)
+
+
+def _print(session: Session, answer: RestoreAnswer) -> None:
+    from quorate.model.problems import has_errors
+
+    if session.as_json:
+        session.print_json(answer)
+    else:
+        for problem in answer.problems:
+            print_problem(problem)
+        for item in answer.items:
+            say(f"{item.action:8} {item.kind:9} {item.name}" + (f"  ({item.detail})" if item.detail else ""))
+        summary = f"backup of {answer.cluster} at revision {answer.revision}, made {answer.at}"
+        if answer.preview:
+            say(f"{summary}: {counted(len(answer.items), 'object')} would change; nothing was changed")
+        elif answer.items:
+            say(
+                f"{summary}: restored, {counted(len(answer.items), 'object')} in {counted(answer.parts, 'transaction')}"
+            )
+        else:
+            say(f"{summary}: no change needed")
+    sys.exit(Exit.REFUSED if answer.preview and has_errors(answer.problems) else Exit.OK)

@@ -1,0 +1,194 @@
+"""The commands `quorate config`, `apply` and `diff`."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+import click
+
+from quorate.cli.completion import ObjectName
+from quorate.cli.exit_statuses import Exit
+from quorate.cli.noun import Noun
+from quorate.cli.secret_files import read_secret, read_text
+from quorate.cli.session import (
+    Session,
+    changes,
+    ignore_agent,
+    not_empty,
+    parse_pairs,
+    print_problem,
+    reads,
+    refuse_options,
+    required,
+)
+from quorate.cli.terminal import print_page, say, write_file_text
+from quorate.model.shown_text import counted
+
+if TYPE_CHECKING:
+    from quorate.model.history import ObjectChange
+
+ANSWER_LIMIT_S = 120.0
+"""The longest wait for the answer, in seconds. Agents check the properties of new resources, one after the other."""
+
+
+PLACES = {
+    "show": "config.properties:show",
+    "set": "config.properties:set_several",
+    "import": "config.importing:import_",
+}
+"""The module and the name of each subcommand that is loaded on demand."""
+
+
+@click.group(cls=Noun, places=PLACES)
+def config() -> None:
+    """Show, change, export and import the configuration, and rename objects."""
+
+
+@config.command()
+@click.argument(
+    "kind", metavar="CLASS", type=click.Choice(["cluster", "node", "group", "resource", "network", "fault-domain"])
+)
+@click.argument("name", metavar="NAME", type=ObjectName())
+@click.argument("new_name", metavar="[NEW_NAME]", required=False)
+@changes
+def rename(session: Session, kind: str, name: str, new_name: str | None) -> None:
+    r"""Rename the cluster or one of its objects.
+
+    CLASS is cluster, node, group, resource, network or fault-domain. For the cluster, give only the new name. Groups
+    keep running, and certificates stay valid.
+
+    \b
+    Examples:
+      quorate config rename group web shop
+      quorate config rename cluster alpha
+    """
+    from quorate.schema.changes import NewName
+
+    if kind == "cluster":
+        refuse_options("for the cluster, which needs only one name", "new_name")
+        session.finish(session.change("POST", "cluster", "rename", body=NewName(name=name)), "renamed")
+    method, *verb = ("PATCH",) if kind == "fault-domain" else ("POST", "rename")
+    body = NewName(name=required(new_name, "NEW_NAME"))
+    session.finish(session.change(method, f"{kind}s", name, *verb, body=body), "renamed")
+
+
+def _file_option(function: Callable[..., None]) -> Callable[..., None]:
+    words = "Configuration file, as `quorate config export` writes it. `-`: standard input."
+    return click.option("-f", "--file", "file", required=True, metavar="FILE", help=words)(function)
+
+
+@config.command()
+@click.option(
+    "--managed-by",
+    "managed_by",
+    default="",
+    callback=not_empty,
+    metavar="LABEL",
+    help="Export only the objects with this managed_by label.",
+)
+@click.option("--states", is_flag=True, help="Include each group's desired state: online or offline.")
+@reads
+def export(session: Session, managed_by: str, states: bool) -> None:
+    r"""Print the configuration as a YAML file that you can edit.
+
+    The file has the groups, resources, group sets, fence devices and alert receivers, and all settings that differ from
+    their defaults.
+    It has the names of secrets, but not their values.
+
+    \b
+    Example:
+      quorate config export --managed-by web-team
+    """
+    from quorate.schema.configuration import ConfigurationText
+
+    query = ({"managed_by": managed_by} if managed_by else {}) | ({"states": "true"} if states else {})
+    found = session.fetch(ConfigurationText, "configuration", query=query)
+    if session.as_json:
+        return session.print_json(found)
+    write_file_text(found.text)
+
+
+@click.command()
+@_file_option
+@click.option(
+    "--secret-file",
+    "secrets",
+    multiple=True,
+    metavar="OBJECT/NAME=FILE",
+    help="Set the secret value NAME of a resource, fence device or alert receiver to the first line of FILE. `-`: "
+    "standard input. If NAME is a list, each line is one entry. A resource can be GROUP/RESOURCE.",
+)
+@ignore_agent
+@changes
+def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: bool) -> None:
+    r"""Apply a configuration file to the cluster.
+
+    The change is atomic, and `quorate history revert` undoes it as a whole. Groups that are online keep running, unless
+    --dry-run shows otherwise. `state: online` starts a group, and `state: offline` stops it. Without a state, a new
+    group is offline.
+
+    Objects that are not in the file any more are removed only if they have the managed_by label of this file.
+
+    \b
+    Example:
+      quorate apply -f cluster.yaml --dry-run
+    """
+    from quorate.schema.configuration import ConfigurationRequest
+
+    request = ConfigurationRequest(text=read_text(file), secrets=_secrets(secrets))
+    changed = session.change("POST", "configuration", "apply", body=request, ignore_agent=ignore_agent)
+    if not session.as_json:
+        _show(changed.objects)
+    session.finish(changed, "the cluster is as in the file")
+
+
+@click.command()
+@_file_option
+@reads
+def diff(session: Session, file: str) -> None:
+    r"""Show the differences between the cluster and a configuration file.
+
+    The exit status is 0 if there are none, and 7 if the cluster differs from the file.
+
+    \b
+    Example:
+      quorate diff -f cluster.yaml
+    """
+    from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest
+
+    request = ConfigurationRequest(text=read_text(file))
+    found = session.cluster.ask(
+        ConfigurationDifference, "POST", "configuration", "compare", body=request, answer_limit_s=ANSWER_LIMIT_S
+    )
+    if session.as_json:
+        session.print_json(found)
+    else:
+        _show(found.objects)
+        for problem in found.problems:
+            print_problem(problem)
+        say(f"{counted(len(found.objects), 'object')} with differences" if found.objects else "no differences")
+    sys.exit(Exit.DIFFERENT if found.objects or found.problems else Exit.OK)
+
+
+def _secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:
+    """Return the given secrets by object and name. Raise Refused."""
+    from quorate.model.problems import Refused, error, quoted
+
+    form, found = "OBJECT/NAME=FILE", dict[str, dict[str, tuple[str, ...]]]()
+    for place, file in parse_pairs("--secret-file", given, form).items():
+        holder, _, name = place.rpartition("/")
+        if not holder or not name:
+            raise Refused([error("pair_form", option="--secret-file", given=quoted(f"{place}={file}"), form=form)])
+        found.setdefault(holder, {})[name] = tuple(read_secret("--secret-file", file))
+    return found
+
+
+def _show(objects: tuple[ObjectChange, ...]) -> None:
+    """Print each object with its changed fields."""
+    from quorate.output.changed_objects import changed_object_sections
+    from quorate.output.page import Page
+
+    if objects:
+        print_page(Page(tuple(changed_object_sections(objects))))

@@ -1,0 +1,189 @@
+"""The commands `quorate history`, which show and revert changes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from quorate.cli.session import Session, changes, not_empty, print_problem, reads
+from quorate.cli.terminal import print_page, say
+from quorate.model.shown_text import counted, readable, seconds
+
+if TYPE_CHECKING:
+    from quorate.model.history import PastChangeView
+    from quorate.output.page import Section
+    from quorate.schema.history import PastChange
+
+
+@click.group()
+def history() -> None:
+    """Show and revert past changes of the configuration.
+
+    The history records who made a change, when and why.
+    """
+
+
+@history.command("list")
+@click.option(
+    "--limit",
+    default=50,
+    show_default=True,
+    type=click.IntRange(1, 10_000),
+    metavar="N",
+    help="Show only the newest N changes.",
+)
+@click.option(
+    "--object",
+    "about",
+    default="",
+    callback=not_empty,
+    metavar="NAME|ID",
+    help="Show only changes of the object with this name or ID, also if it is deleted. A group includes its resources.",
+)
+@reads
+def list_changes(session: Session, limit: int, about: str) -> None:
+    r"""List past changes of the configuration, newest first.
+
+    \b
+    Example:
+      quorate history list --object web --limit 20
+    """
+    from quorate.schema.history import PastChanges
+
+    query = {"limit": str(limit), **({"object": about} if about else {})}
+    found = session.fetch(PastChanges, "history", query=query)
+    if session.as_json:
+        return session.print_json(found)
+    from quorate.model.problems import warning
+    from quorate.output.page import Page, Section, Table
+
+    rows = tuple(_row(change) for change in found.changes)
+    print_page(Page((Section(table=Table(("revision", "at", "by", "change", "detail", "reason"), rows)),)))
+    if found.damaged:
+        print_problem(warning("records_unreadable", records=counted(len(found.damaged), "record"), source="history"))
+    if found.total > len(found.changes):
+        say(f"{len(found.changes)} of {found.total} changes are shown; --limit shows more", err=True)
+
+
+def _row(change: PastChange) -> tuple[str, ...]:
+    record = change.record
+    what = f"{record.verb} {record.kind} {record.object_name}".strip()
+    return (str(change.revision), record.at, record.author, what, change.result or record.detail, record.reason)
+
+
+@history.command("show")
+@click.argument("change", metavar="REVISION|ID")
+@reads
+def show(session: Session, change: str) -> None:
+    r"""Show one change with all previous and new values.
+
+    Give the revision or the ID of the change. `quorate history list` shows the revisions.
+
+    \b
+    Example:
+      quorate history show 1742
+    """
+    from quorate.model.history import PastChangeView
+
+    found = session.fetch(PastChangeView, "history", change)
+    if session.as_json:
+        return session.print_json(found)
+    from quorate.output.changed_objects import changed_object_sections
+    from quorate.output.page import Page, Section
+
+    facts = (
+        ("change", found.what),
+        ("revision", str(found.revision)),
+        ("id", found.id),
+        ("at", found.at),
+        ("by", found.author),
+        *((("reason", found.reason),) if found.reason else ()),
+        *((("detail", found.detail),) if found.detail else ()),
+    )
+    sections = [Section(facts=facts), *changed_object_sections(found.objects)]
+    if found.moved_groups:
+        sections.append(_moved_groups(found))
+    elif not found.values_kept:
+        sections.append(
+            Section(sentences=("this change has no former values, because it did not change the configuration",))
+        )
+    print_page(Page(tuple(sections)))
+
+
+@history.command("diff")
+@click.argument("since", metavar="REVISION|ID")
+@click.argument("until", metavar="[REVISION|ID]", default="")
+@click.option(
+    "--object",
+    "about",
+    default="",
+    callback=not_empty,
+    metavar="NAME|ID",
+    help="Show only differences of the object with this name or ID, for example a group.",
+)
+@reads
+def diff(session: Session, since: str, until: str, about: str) -> None:
+    r"""Compare the configuration at two times.
+
+    Give one revision to compare it with the current configuration. Give two revisions to compare them with each other.
+    `quorate history list` shows the revisions. If you give the ID of a change, the configuration just after that change
+    is used.
+
+    \b
+    Example:
+      quorate history diff 1700 1742 --object web
+    """
+    from quorate.model.history import Difference
+
+    query = {"since": since, "until": until, "object": about}
+    found = session.fetch(Difference, "history", "diff", query=query)
+    if session.as_json:
+        return session.print_json(found)
+    from quorate.model.problems import warning
+    from quorate.output.changed_objects import changed_object_sections
+    from quorate.output.page import Page, Section
+
+    words = f"from revision {found.since} to {found.until}: "
+    words += f"{counted(len(found.objects), 'object')} with differences" if found.objects else "no differences"
+    print_page(Page((Section(sentences=(words,)), *changed_object_sections(found.objects))))
+    for gap in found.incomplete:
+        print_problem(warning("comparison_incomplete", gap=gap))
+
+
+@history.command("revert")
+@click.argument("change", metavar="REVISION|ID")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Revert the change even if the same fields were changed later. The later changes are lost.",
+)
+@changes
+def revert(session: Session, change: str, force: bool) -> None:
+    r"""Revert one change.
+
+    The fields that were changed get their previous values. Later changes of other fields stay. Groups and resources
+    that were deleted come back offline. The revert is recorded as a new change, so you can revert it, too.
+
+    The command is refused if the same fields were changed later, except with --force. The revert is also refused if the
+    ordinary command for the same change would be refused.
+
+    \b
+    Example:
+      quorate history revert 1742 --reason "wrong address"
+    """
+    from quorate.model.history import RevertRequest
+
+    changed = session.change("POST", "history", change, "revert", body=RevertRequest(force=force))
+    session.finish(changed, "change reverted")
+
+
+def _moved_groups(found: PastChangeView) -> Section:
+    from quorate.output.page import Section, Table
+
+    more = (f"and {counted(found.more_moved_groups, 'more group')}",) if found.more_moved_groups else ()
+    rows = tuple(
+        (one.group, one.former, one.owner, readable(one.outcome), seconds(one.duration_ms), one.why or "-")
+        for one in found.moved_groups
+    )
+    return Section("Moved groups", sentences=more, table=Table(("group", "from", "to", "outcome", "took", "why"), rows))

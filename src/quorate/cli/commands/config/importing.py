@@ -1,0 +1,57 @@
+"""The command `quorate config import`, which converts the configuration of other cluster software."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from quorate.cli.secret_files import read_text
+from quorate.cli.session import Session, local, print_problem
+from quorate.cli.terminal import write_file_text
+
+if TYPE_CHECKING:
+    from quorate.model.resources.resource_type import Manifest
+
+
+@click.command("import")
+@click.argument("source", type=click.Choice(["pacemaker", "keepalived"]))
+@click.argument("file", metavar="FILE")
+@local
+def import_(session: Session, source: str, file: str) -> None:
+    r"""Convert a Pacemaker or keepalived configuration.
+
+    The command changes nothing, and needs no cluster. It prints a configuration file, which begins with a report on
+    each line of FILE. Standard error lists everything that was not converted, or whose meaning has changed.
+
+    FILE is the output of `cibadmin --query`, or keepalived.conf. `-`: standard input. For Pacemaker, run the command on
+    a machine that has the OCF agents, so that it can validate their parameters.
+
+    \b
+    Examples:
+      quorate config import pacemaker cib.xml
+      quorate config import keepalived /etc/keepalived/keepalived.conf
+    """
+    from quorate.importers.keepalived import import_keepalived
+    from quorate.importers.pacemaker import import_pacemaker
+
+    text = read_text(file)
+    if source == "pacemaker":
+        found = import_pacemaker(text.encode(), file, manifest_or_reason)
+    else:
+        found = import_keepalived(text, file)
+    if session.as_json:
+        return session.print_json(found)
+    for problem in found.not_carried_over:
+        print_problem(problem)
+    write_file_text(found.text)
+
+
+def manifest_or_reason(type_name: str) -> Manifest | str:
+    """Return the manifest of a resource type, or the reason why this machine cannot use the type."""
+    from quorate.resources import UnknownType, find_manifest
+
+    try:
+        return find_manifest(type_name)
+    except UnknownType as problem:
+        return str(problem)

@@ -1,0 +1,155 @@
+"""The commands `quorate config show` and `quorate config set`, for the properties of all objects."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+import click
+
+from quorate.cli.property_values import given_properties
+from quorate.cli.session import Session, changes, ignore_agent, reads
+from quorate.model.amounts import amount_text
+from quorate.model.common_properties import CLASSES, find_common
+from quorate.model.resources.properties import with_unit
+from quorate.model.resources.resource_type import NEVER_MS
+from quorate.output.page import Page, Section, Table
+from quorate.output.property_value import value_text
+
+if TYPE_CHECKING:
+    from quorate.model.resources.properties import PropertyDefinition, PropertyValue
+    from quorate.schema.properties import ObjectProperties, PropertyList, PropertyView
+
+
+@click.command()
+@click.argument("kind", required=False, type=click.Choice(CLASSES), metavar="[CLASS]")
+@click.argument("name", default="", metavar="[NAME]")
+@click.option("--wsfc", is_flag=True, help="Show plain numbers, and the names of Windows Server Failover Clustering.")
+@reads
+def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
+    r"""Show the properties of the cluster and its objects.
+
+    CLASS is cluster, node, group, set (group sets), resource, type (resource types), network or interface. Without
+    CLASS, all objects are shown. Without NAME, all objects of the class are shown. If there are none, the defaults are
+    shown.
+
+    For each property, the table shows the value that is set, the value in use if it is different, and the source of the
+    value. The table also shows which values are allowed.
+
+    \b
+    Example:
+      quorate config show group web
+    """
+    from quorate.schema.properties import PropertyList
+
+    query = {key: text for key, text in (("kind", kind), ("object", name)) if text}
+    found = session.fetch(PropertyList, "properties", query=query)
+    session.show(found, lambda found: properties_page(found, wsfc=wsfc))
+
+
+@click.command("set")
+@click.argument("words", nargs=-1, required=True, metavar="CLASS/NAME PROPERTY=VALUE... ...")
+@ignore_agent
+@changes
+def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) -> None:
+    r"""Change properties of several objects together.
+
+    To name an object, write CLASS/NAME. Write the new values of its properties after it, as PROPERTY=VALUE. CLASS is
+    node, group, set, resource, network or interface. For the cluster itself, write `cluster` without a name.
+    `PROPERTY=` restores the default. If one value is invalid, nothing is changed.
+
+    \b
+    Example:
+      quorate config set group/web priority=3000 resource/web/site restart_threshold=1
+    """
+    from quorate.model.problems import Refused, error
+    from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
+
+    asked: list[tuple[str, str, list[str]]] = []
+    for word in words:
+        if "=" not in word:
+            kind, _, name = word.partition("/")
+            asked.append((kind, name, []))
+        elif not asked:
+            raise Refused([error("no_object_given", where=word.partition("=")[0])])
+        else:
+            asked[-1][2].append(word)
+    if empty := [f"{kind}/{name}" if name else kind for kind, name, given in asked if not given]:
+        raise Refused([error("object_without_values", objects=", ".join(empty))])
+    requests = tuple(
+        ObjectPropertiesRequest(kind=k, name=n, properties=_values(session, k, n, given)) for k, n, given in asked
+    )
+    changed = session.change(
+        "PATCH", "properties", body=SetPropertiesRequest(objects=requests), ignore_agent=ignore_agent
+    )
+    session.finish(changed, "changed")
+
+
+def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[str, PropertyValue]:
+    from quorate.cli.resource_settings import finder_of
+
+    settable = CLASSES[kind].settable if kind in CLASSES else ()
+    private = kind == "resource" and any(find_common(settable, word.partition("=")[0]) is None for word in given)
+    of_type = finder_of(session, name) if private else lambda _: None
+
+    def find(wanted: str) -> PropertyDefinition | None:
+        return find_common(settable, wanted) or of_type(wanted)
+
+    return given_properties("PROPERTY=VALUE", given, find)
+
+
+def properties_page(found: PropertyList, *, wsfc: bool) -> Page:
+    """Return a page with one table for each object."""
+    return Page(
+        tuple(
+            Section(
+                heading=f"{one.kind} {one.name}" if one.name else f"Defaults of a new {one.kind}",
+                table=_wsfc_table(one) if wsfc else _table(one),
+            )
+            for one in found.objects
+        )
+    )
+
+
+def _table(one: ObjectProperties) -> Table:
+    rows = []
+    for entry in one.properties:
+        definition = find_common(CLASSES[one.kind].settable, entry.name)
+        text = partial(_text, definition)
+        allowed = [*entry.choices, *(word for _, word in (definition.named_numbers if definition else ()))]
+        low, high = entry.minimum, entry.maximum
+        if low is not None and high is not None and high - low >= len(allowed):
+            first, last = amount_text(low, entry.unit), amount_text(high, entry.unit)
+            allowed.insert(0, f"{first} or more" if high == NEVER_MS else f"{first} to {last}")
+        effective = "" if entry.effective == entry.value else text(entry.effective)
+        if entry.name != "display_name":  # the name of a type in WSFC
+            rows.append((entry.name, text(entry.value), effective, entry.source, " | ".join(allowed)))
+    return Table(("property", "value", "value in use", "source", "allowed"), tuple(rows))
+
+
+def _text(definition: PropertyDefinition | None, value: PropertyValue) -> str:
+    return value_text(with_unit(definition, value) if definition is not None else value)
+
+
+def _wsfc_table(one: ObjectProperties) -> Table:
+    rows = []
+    for entry in one.properties:
+        effective = "" if entry.effective == entry.value else value_text(entry.effective)
+        rows.append(
+            (
+                entry.name,
+                value_text(entry.value),
+                effective,
+                entry.source,
+                entry.unit,
+                _format_range(entry),
+                entry.alias,
+            )
+        )
+    return Table(("property", "value", "value in use", "source", "unit", "range", "name in WSFC"), tuple(rows))
+
+
+def _format_range(entry: PropertyView) -> str:
+    if entry.choices or entry.minimum is None or entry.maximum is None:
+        return ", ".join(entry.choices)
+    return f"{entry.minimum:.0f}–{entry.maximum:.0f}"

@@ -1,0 +1,254 @@
+"""The commands `quorate postgresql`, for backups and restores."""
+
+from __future__ import annotations
+
+import secrets
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+import click
+
+from quorate.cli.session import Session, changes, chosen_flag, not_empty, print_problem, reads, refuse_options
+from quorate.cli.terminal import print_page, say
+
+if TYPE_CHECKING:
+    from quorate.model.resources.database_jobs import DatabaseJob, RestoreTarget
+
+
+@click.group()
+def postgresql() -> None:
+    """Back up and restore a PostgreSQL database.
+
+    The property `backup_options` of the database names the repository of pgBackRest.
+    """
+
+
+@postgresql.command()
+@click.argument("group", metavar="GROUP")
+@click.option("--full", is_flag=True, help="Take a full backup: copy all files, not only those that have changed.")
+@click.option("--list", "lists", is_flag=True, help="List the existing backups instead.")
+@click.option("--verify", is_flag=True, help="Verify the newest backup with a test restore instead.")
+@reads
+def backup(session: Session, group: str, full: bool, lists: bool, verify: bool) -> None:
+    r"""Take a backup now, list the backups, or verify one.
+
+    The command waits until the backup is complete. The backup continues if you interrupt the command.
+
+    With --verify, the primary's node restores the newest backup with all commits into a scratch directory. It starts
+    this copy without a network or archiving, reads all tables, and deletes it. The property `verify_schedule` does the
+    same on a schedule.
+
+    \b
+    Examples:
+      quorate postgresql backup db --full
+      quorate postgresql backup --list db
+      quorate postgresql backup --verify db
+    """
+    from quorate.cli.database_jobs import owner_of, run_job
+    from quorate.model.resources.database_jobs import DatabaseJobRequest
+    from quorate.output.page import Page, Section, Table
+
+    chosen_flag(lists=lists, verify=verify, full=full)
+    request = DatabaseJobRequest(
+        group=group, id=secrets.token_hex(4), action="list" if lists else "verify" if verify else "backup", is_full=full
+    )
+    job = run_job(session, owner_of(session, group), request)
+    if session.as_json:
+        session.print_json(job)
+    elif lists:
+        rows = tuple(
+            (one.name, one.kind, _time_text(one.ended_s), one.version, str(one.timeline), f"{one.size_bytes >> 20} MiB")
+            for one in job.backups
+        )
+        print_page(Page((Section(table=Table(("backup", "kind", "ended", "version", "timeline", "database"), rows)),)))
+    elif verify:
+        say(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
+    else:
+        say(f"{group}: backup {job.backups[-1].name} is complete")
+
+
+@postgresql.command("take-repository")
+@click.argument("group", metavar="GROUP")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@reads
+def take_repository(session: Session, group: str, yes: bool) -> None:
+    r"""Make a database the writer of its backup repository.
+
+    Run this when a restored database replaces the original, and never after a rehearsal. The previous writer can then
+    only read the repository.
+
+    \b
+    Example:
+      quorate postgresql take-repository db
+    """
+    from quorate.cli.database_jobs import owner_of, run_job
+    from quorate.cli.questions import ask
+    from quorate.model.problems import Refused, error
+    from quorate.model.resources.database_jobs import DatabaseJobRequest
+
+    node = owner_of(session, group)
+    if not yes:
+        effect = f"The previous writer will make no more backups, and those of group {group} will expire its old ones"
+        if ask(f"{effect}. To go on, type the name of the group", "--yes") != group:
+            raise Refused([error("repository_not_confirmed", group=group)])
+    job = run_job(session, node, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="take"))
+    if session.as_json:
+        return session.print_json(job)
+    say(f"{group}: writes to the repository; its newest backup is {job.backups[-1].name}")
+
+
+def _time_text(time_s: float) -> str:
+    return datetime.fromtimestamp(time_s).astimezone().isoformat(" ", "seconds")
+
+
+def _read_time(text: str) -> float:
+    try:
+        time_s = datetime.fromisoformat(text).timestamp()
+    except (ValueError, OverflowError):
+        time_s = 0.0
+    if time_s <= 0:
+        from quorate.model.problems import Refused, error
+
+        problem = "give a date and a time, such as '2026-12-24 18:30:00+01:00'"
+        raise Refused(
+            [error("value_form", parameter="--to-time", problem=problem, command="quorate postgresql restore")]
+        )
+    return time_s
+
+
+def _say_plan(target: RestoreTarget, plan: DatabaseJob, archived_s: float) -> None:
+    """Say up to which moment a restore goes. `archived_s` is 0 unless the primary has just archived all commits."""
+    if target.name:
+        say(f"The restore ends at the restore point {target.name}.")
+    elif target.time_s:
+        say(f"The restore ends at {_time_text(target.time_s)}.")
+    elif plan.is_former_database:
+        say(f"The restore ends with the archive of the former database, of PostgreSQL {plan.backups[0].version}.")
+    elif archived_s and target.is_newest:
+        say(f"The restore has all commits up to {_time_text(archived_s)}. Later ones can be missing.")
+    else:
+        last = _time_text(plan.archived_s or plan.backups[0].ended_s)
+        say(f"The restore ends with the archive, which got its last WAL at {last}. It lacks all unarchived commits.")
+
+
+@postgresql.command()
+@click.argument("group", metavar="GROUP")
+@click.option(
+    "--to-time",
+    "time_s",
+    type=_read_time,
+    metavar="TIME",
+    help="Restore the commits up to this time, such as '2026-12-24 18:30:00'. Default zone: that of this machine.",
+)
+@click.option(
+    "--to-name",
+    "name",
+    default="",
+    callback=not_empty,
+    metavar="NAME",
+    help="Restore the commits up to this name of pg_create_restore_point.",
+)
+@click.option(
+    "--backup",
+    "first",
+    default="",
+    callback=not_empty,
+    metavar="NAME",
+    help="Begin with this backup. Default: the newest one before the time.",
+)
+@click.option(
+    "--timeline",
+    type=click.IntRange(1, 0xFFFFFFFF),
+    metavar="NUMBER",
+    help="Follow this timeline, to get commits that an earlier restore has dropped. Default: the group's own.",
+)
+@click.option(
+    "--node", default="", callback=not_empty, metavar="NODE", help="Restore on this node. Default: the group's owner."
+)
+@click.option(
+    "--directory-only", "folder_only", is_flag=True, help="Only create the new directory. The database keeps its data."
+)
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@changes
+def restore(
+    session: Session,
+    group: str,
+    *,
+    time_s: float | None,
+    name: str,
+    first: str,
+    timeline: int | None,
+    node: str,
+    folder_only: bool,
+    yes: bool,
+) -> None:
+    r"""Restore a database to a point in time.
+
+    One node restores into a new directory, while the database keeps running. Then the command asks you, stops the
+    group, and starts it with the restored data. This node keeps its current data, and all other replicas are rebuilt
+    from a base backup.
+
+    Without a target, it restores all commits: a running primary first archives them. The command always waits, even
+    without --wait.
+
+    \b
+    Example:
+      quorate postgresql restore db --to-time '2026-12-24 18:30:00' --reason "orders were deleted"
+    """
+    from quorate.cli.database_jobs import (
+        adoption_commands,
+        archive_commits,
+        confirm_adoption,
+        owner_of,
+        require_adoptable,
+        run_job,
+        use_restored,
+    )
+    from quorate.model.base import replace
+    from quorate.model.problems import warning
+    from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
+
+    if time_s:
+        refuse_options("with --to-time", "name")
+    target = RestoreTarget(time_s=time_s or 0.0, name=name, backup=first, timeline=timeline or 0)
+    node = node or owner_of(session, group)
+    if not folder_only:
+        require_adoptable(session, group, node)
+    request = DatabaseJobRequest(
+        group=group, id=secrets.token_hex(4), action="plan", target=target, will_adopt=not folder_only
+    )
+    archived = (
+        DatabaseJob()
+        if session.preview
+        else archive_commits(session, group, is_needed=target.is_newest and not folder_only)
+    )
+    job = run_job(session, node, request)
+    if not session.as_json:
+        _say_plan(target, job, archived.archived_s)
+    for why in job.warnings:
+        print_problem(warning("restore_needs_care", why=why))
+    if not session.preview:
+        must_reach = archived.reached if target.is_newest else 0
+        request = replace(request, id=secrets.token_hex(4), action="restore", must_reach=must_reach)
+        try:
+            job = run_job(session, node, request)
+        except KeyboardInterrupt:
+            say(f"The database is unchanged. {node} finishes the folder *.restored-{request.id}; delete it.", err=True)
+            raise
+    if session.as_json and (session.preview or folder_only):
+        return session.print_json(job)
+    if (found := job.found) is None:
+        say("A running primary would first archive its newest commits.")
+        say(f"{node} would restore backup {job.backups[0].name} and its archive into a new folder.")
+        return None if folder_only else say(f"Group {group} would then stop, and start on {node} with these data.")
+    if not session.as_json:
+        say(f"{node} has restored backup {found.backup} and its archive into {found.folder}")
+        for words, commit_s in (("last commit", found.last_commit_s), ("first dropped commit", found.next_commit_s)):
+            if commit_s:
+                say(f"The {words} is from {_time_text(commit_s)}.")
+    if folder_only or not yes:
+        say(f"To use these data later, run: {adoption_commands(group, node, found.folder)}", err=True)
+    if not folder_only:
+        if not yes:
+            confirm_adoption(group, node, found.folder)
+        use_restored(session, group, node, found.folder)

@@ -1,0 +1,386 @@
+"""The commands `quorate lab`, which run real nodes on this machine and make them fail."""
+
+from __future__ import annotations
+
+import signal
+import sys
+from collections.abc import Callable
+from dataclasses import asdict
+from typing import NoReturn, TypeVar
+
+import click
+
+from quorate.cli.session import print_problem, refuse_options, required
+from quorate.cli.terminal import say, say_json
+from quorate.lab.backends import ROLES
+from quorate.lab.cluster import Lab, clear
+from quorate.lab.loopback import WEAK_ISOLATION, notices
+from quorate.lab.plan import (
+    NETWORKS,
+    PROFILES,
+    QUORUMS,
+    STORAGE_NETWORKS,
+    Hardware,
+    LabError,
+    default_folder,
+    parse_networks,
+)
+from quorate.lab.privileges import can_use_namespaces
+from quorate.lab.qemu import USUAL_SLOW
+from quorate.model.shown_text import counted
+
+F = TypeVar("F", bound=Callable[..., object])
+_NETWORK = click.Choice([network.name for network in (*NETWORKS, *STORAGE_NETWORKS)])
+
+
+def _name_option(command: F) -> F:
+    option = click.option("--name", default="demo", show_default=True, metavar="LAB", help="Name of the lab.")
+    return option(command)
+
+
+@click.group()
+def lab() -> None:
+    """Run a test cluster on this machine, and make its nodes fail.
+
+    If root creates the lab, every node has its own Linux namespaces, two cluster networks (a and b) and a client
+    network. All files of the lab are in /var/tmp/quorate-lab/LAB, or in the directory that QUORATE_LAB names.
+
+    NODE is the number or name of a node of the lab, such as 2 or node2.
+    """
+
+
+@lab.command()
+@click.option("--nodes", type=int, default=3, show_default=True, metavar="1-64", help="Number of nodes.")
+@click.option(
+    "--profile",
+    type=click.Choice(PROFILES),
+    help="How fast the cluster detects failed nodes. Without this option: default, and wide with --vm.",
+)
+@click.option(
+    "--quorum",
+    type=click.Choice(QUORUMS),
+    default=None,
+    help="Also add a shared directory that has a vote (directory), or a light witness (share, only with two "
+    "nodes). Default: only the nodes vote.",
+)
+@click.option("--bare", is_flag=True, help="Create only the machines. You can then create a cluster on them by hand.")
+@click.option(
+    "--loopback",
+    is_flag=True,
+    help="Run the nodes as ordinary processes with loopback addresses. This is the default without root, "
+    "and in a container.",
+)
+@click.option(
+    "--systemd",
+    is_flag=True,
+    help="Run a real systemd on every node. Each node then has a disk of its own, on which it can install packages.",
+)
+@click.option(
+    "--vm",
+    is_flag=True,
+    help="Run every node as a virtual machine with Debian's kernel, a watchdog and two storage networks (san1, san2).",
+)
+@click.option(
+    "--disk",
+    "disks_mib",
+    multiple=True,
+    type=click.IntRange(1),
+    metavar="MIB",
+    help="Give every node an empty data disk of this size. Repeat the option for more disks. Implies --vm.",
+)
+@click.option(
+    "--slow",
+    type=click.IntRange(1, 100),
+    metavar="FACTOR",
+    help="Emulate the virtual machines, and let their clocks run up to FACTOR times more slowly. "
+    f"Default: use KVM if it works, and otherwise {USUAL_SLOW}. Implies --vm.",
+)
+@_name_option
+def up(
+    *,
+    name: str,
+    nodes: int,
+    profile: str | None,
+    quorum: str | None,
+    bare: bool,
+    loopback: bool,
+    systemd: bool,
+    vm: bool,
+    disks_mib: tuple[int, ...],
+    slow: int | None,
+) -> None:
+    r"""Create a lab with a running cluster.
+
+    The first node creates the cluster, and the other nodes join it.
+
+    \b
+    Example:
+      quorate lab up --nodes 3
+    """
+    vm = vm or bool(disks_mib or slow)
+    signal.signal(signal.SIGTERM, _interrupt)
+    signal.signal(signal.SIGHUP, _interrupt)
+    namespaces = can_use_namespaces() and not loopback
+    if not namespaces:
+        say("\n".join(notices()))
+    made: Lab | None = None
+    hardware, profile = Hardware(disks_mib, slow or 0) if vm else None, profile or ("wide" if vm else "default")
+    if vm and namespaces:
+        say("making the image and booting; this takes about a minute, and some minutes more the first time")
+    try:
+        made = Lab.make(
+            name, nodes, profile, namespaces=namespaces, quorum=quorum or "", systemd=systemd, hardware=hardware
+        )
+        say(f"{counted(nodes, 'machine')} started; all files of the lab are in {made.folder}")
+        if made.plan.slow > 1:
+            say(f"the machines are emulated, and their clocks run up to {made.plan.slow} times more slowly")
+        if not bare:
+            _start_cluster(made)
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # the lab is complete, so an interrupt must not remove it
+    except LabError:
+        raise
+    except BaseException:
+        if made is not None:
+            clear(made.folder)
+        raise
+
+
+def _start_cluster(made: Lab) -> None:
+    try:
+        recipe = made.recipe(say)
+        recipe.bring_up()
+        recipe.wait_until_up()
+    except LabError as failure:
+        print_problem(failure.problem)
+        raise LabError("lab_incomplete", lab=made.plan.name, folder=made.folder) from failure
+
+
+def _interrupt(number: int, _: object) -> NoReturn:
+    sys.exit(128 + number)
+
+
+@lab.command()
+@_name_option
+def down(name: str) -> None:
+    r"""Stop and delete a lab with all its files.
+
+    \b
+    Example:
+      quorate lab down
+    """
+    present = clear(default_folder(name))
+    say(f"lab {name} is deleted" if present else f"there was no lab {name}")
+
+
+@lab.command()
+@click.option("--json", "as_json", is_flag=True, help="Print the result as JSON, with every field.")
+@_name_option
+def status(name: str, as_json: bool) -> None:
+    r"""Show the nodes of a lab and its network partitions.
+
+    The output contains the addresses and processes of each node.
+
+    \b
+    Example:
+      quorate lab status
+    """
+    found = Lab.find(name)
+    machines, cuts = found.status()
+    if as_json:
+        data = {"machines": [asdict(machine) for machine in machines], "cuts": [asdict(cut) for cut in cuts]}
+        say_json({**data, "weak_isolation": found.has_weak_isolation}, indent=1)
+        return
+    for machine in machines:
+        addresses = " ".join(f"{network}={address}" for network, address in machine.addresses.items())
+        running = " ".join(f"{role}:{','.join(map(str, pids))}" for role, pids in machine.processes.items())
+        say(f"{machine.name:8} {machine.state:7} {addresses}  {running or 'no processes'}")
+    for cut_off in cuts:
+        say(f"cut on network {cut_off.network}: packets from {cut_off.sender} to {cut_off.receiver} are lost")
+    if found.has_weak_isolation:
+        say(WEAK_ISOLATION)
+
+
+@lab.command()
+@click.argument("state", type=click.Choice(["off", "on"]))
+@click.argument("node")
+@click.option("--bare", is_flag=True, help="With `on`: start the machine, but not its cluster node.")
+@_name_option
+def power(name: str, state: str, node: str, bare: bool) -> None:
+    r"""Cut the power of a node, or boot it again.
+
+    In a lab with namespaces, a node that is powered off loses the data that it has not synced to its disk.
+
+    \b
+    Examples:
+      quorate lab power off 2
+      quorate lab power on 2
+    """
+    if state == "on":
+        Lab.find(name).power_on(node, None if bare else ("quorate",))
+    else:
+        refuse_options("with `off`", "bare")
+        Lab.find(name).power_off(node)
+
+
+@lab.command()
+@click.argument("one", required=False)
+@click.argument("other", required=False)
+@click.option("--all", "cuts_all", is_flag=True, help="Cut all connections, like a switch that reboots.")
+@click.option("--heal", is_flag=True, help="Restore all connections that were cut.")
+@click.option("--one-way", is_flag=True, help="Drop only packets from ONE to OTHER.")
+@click.option(
+    "--network",
+    "networks",
+    multiple=True,
+    type=_NETWORK,
+    help="Cut the connection on this network only. Repeat the option for more networks. Default: all networks.",
+)
+@_name_option
+def cut(
+    name: str, one: str | None, other: str | None, cuts_all: bool, heal: bool, one_way: bool, networks: tuple[str, ...]
+) -> None:
+    r"""Partition the network, or heal all partitions.
+
+    All packets between ONE and OTHER are lost, without an error. OTHER is a node, `client` for the client machine, or
+    `others` for all other machines. Only root can cut connections, in a lab that root has created.
+
+    \b
+    Examples:
+      quorate lab cut 1 2 --network a
+      quorate lab cut --all
+      quorate lab cut --heal
+    """
+    if heal:
+        refuse_options("with --heal", "one", "other", "cuts_all", "one_way", "networks")
+        Lab.find(name).heal()
+    elif cuts_all:
+        refuse_options("with --all", "one", "other", "one_way")
+        Lab.find(name).silence(networks)
+    else:
+        ends = required(one, "ONE"), required(other, "OTHER")
+        Lab.find(name).cut(*ends, one_way=one_way, networks=networks)
+
+
+@lab.command()
+@click.argument("node")
+@click.argument("disks", nargs=-1, metavar="[DISK]...")
+@click.argument("what", type=click.Choice(["fail", "repair", "away", "back"]))
+@_name_option
+def disk(name: str, node: str, disks: tuple[str, ...], what: str) -> None:
+    r"""Inject a storage fault on a node, or repair it.
+
+    `fail` and `repair` apply to the data disks of a virtual machine: data1, data2 and so on. After `fail`, every read
+    and write returns an error, also after a reboot. After `repair`, the disk works again, with its data.
+
+    `away` unmounts the lab's shared directory on the node, and `back` mounts it again. Both need a lab that root has
+    created.
+
+    \b
+    Examples:
+      quorate lab disk 2 data1 fail
+      quorate lab disk 2 away
+    """
+    found = Lab.find(name)
+    if what in {"away", "back"}:
+        refuse_options(f"with `{what}`", "disks")
+        found.storage(node, present=what == "back")
+        return
+    for one in required(disks or None, "DISK"):
+        found.virtual.set_failing(found.machine(node), one, failing=what == "fail")
+
+
+@lab.command()
+@click.argument("node")
+@click.argument("milliseconds", type=click.IntRange(0))
+@click.option(
+    "--loss", type=click.FloatRange(0, 100), default=0, metavar="PERCENT", help="Also drop this share of the packets."
+)
+@click.option(
+    "--network",
+    "networks",
+    multiple=True,
+    type=_NETWORK,
+    help="Delay packets on this network only. Repeat the option for more networks. Default: all networks.",
+)
+@_name_option
+def delay(name: str, node: str, milliseconds: int, loss: float, networks: tuple[str, ...]) -> None:
+    r"""Delay or drop the packets that a virtual machine sends.
+
+    The delay lasts until the machine boots again, or until you set it to 0.
+
+    \b
+    Example:
+      quorate lab delay 2 50 --loss 5
+    """
+    found = Lab.find(name)
+    found.virtual.delay(found.machine(node), parse_networks(networks), milliseconds, loss)
+
+
+@lab.command()
+@click.argument("node")
+@click.option(
+    "--process",
+    "role",
+    type=click.Choice(ROLES),
+    help="Freeze only this process of the node. The networks of the node stay connected.",
+)
+@click.option("--off", is_flag=True, help="Let the frozen node run again.")
+@_name_option
+def freeze(name: str, node: str, role: str | None, off: bool) -> None:
+    r"""Freeze a node, like a paused virtual machine.
+
+    All processes of the node stop running, and its networks are disconnected.
+
+    \b
+    Examples:
+      quorate lab freeze 2
+      quorate lab freeze --off 2
+    """
+    if off:
+        refuse_options("with --off", "role")
+        Lab.find(name).unfreeze(node)
+    else:
+        Lab.find(name).freeze(node, role)
+
+
+@lab.command()
+@click.argument("node")
+@click.argument("roles", nargs=-1, required=True, type=click.Choice([*ROLES, "all"]))
+@_name_option
+def kill(name: str, node: str, roles: tuple[str, ...]) -> None:
+    r"""Kill processes of a node with SIGKILL.
+
+    \b
+    The processes are:
+      sentinel  Sends heartbeats, and controls the other processes.
+      service   The daemon: coordinates the cluster, and serves the API.
+      host      Runs the resources.
+      etcd      The node's member of the cluster database.
+      storage   Controls the quorum storage.
+      quorum    The etcd member on the quorum storage.
+      all       All processes of the node.
+
+    Several processes are killed at the same time.
+
+    \b
+    Example:
+      quorate lab kill 2 service etcd
+    """
+    Lab.find(name).kill(node, roles)
+
+
+@lab.command("exec", context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})
+@_name_option
+@click.argument("node")
+@click.argument("words", nargs=-1, required=True, type=click.UNPROCESSED, metavar="COMMAND...")
+def execute(name: str, node: str, words: tuple[str, ...]) -> None:
+    r"""Run a command on a node.
+
+    NODE can also be `client`, which is a machine on the client network. `quorate lab exec` exits with the exit status
+    of this command.
+
+    \b
+    Example:
+      quorate lab exec 1 -- quorate status
+    """
+    sys.exit(Lab.find(name).execute(node, words[1:] if words[0] == "--" else words))

@@ -1,0 +1,47 @@
+"""The command `quorate what-if`, which predicts the effects of failures."""
+
+from __future__ import annotations
+
+import click
+
+from quorate.cli.completion import ObjectName
+from quorate.cli.session import Session, chosen_flag, reads, refuse_options, required
+
+
+@click.command("what-if")
+@click.argument("names", nargs=-1, metavar="[NAME]...", type=ObjectName("nodes"))
+@click.option("--node-loss", is_flag=True, help="Assume that the named nodes fail at the same time.")
+@click.option("--site-loss", is_flag=True, help="Assume that all nodes of the named site fail.")
+@click.option("--domain-loss", is_flag=True, help="Assume that all nodes of the named rack, chassis or site fail.")
+@click.option("--quorum-loss", is_flag=True, help="Assume that the quorum storage or witness fails.")
+@reads
+def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None:
+    r"""Show what would happen after a failure.
+
+    Without options, the output covers each single failure: of a node, site, rack or chassis, and of the quorum storage
+    or witness. The command changes nothing. To see the effects of a command, add --dry-run to it.
+
+    \b
+    Examples:
+      quorate what-if
+      quorate what-if --node-loss node1 node2
+      quorate what-if --site-loss berlin
+    """
+    from quorate.client.connection import FORECAST_LIMIT_S
+    from quorate.schema.previews import Forecast
+
+    loss = chosen_flag(**losses).replace("_", "-")
+    if loss not in {"", "quorum-loss"}:
+        return show_loss(session, loss, ",".join(required(names or None, "NAME")))
+    refuse_options("without --node-loss, --site-loss or --domain-loss", "names")
+    if loss:
+        return show_loss(session, loss)
+    session.show(session.cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_LIMIT_S))
+
+
+def show_loss(session: Session, *path: str) -> None:
+    """Print what would happen after a failure. `path` is the route after `/v1/what-if`."""
+    from quorate.client.connection import FORECAST_LIMIT_S
+    from quorate.schema.previews import Preview
+
+    session.show(session.cluster.fetch(Preview, "what-if", *path, answer_limit_s=FORECAST_LIMIT_S))

@@ -1,0 +1,253 @@
+"""The commands `quorate alert`, for alerts and their receivers."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+
+import click
+
+from quorate.cli.amounts import Amount
+from quorate.cli.exit_statuses import Exit
+from quorate.cli.noun import Noun
+from quorate.cli.secret_files import secret_file_option, secrets_in
+from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
+
+
+@click.group(cls=Noun)
+def alert() -> None:
+    """Configure who is notified of problems, and how.
+
+    The cluster sends an alert when a problem begins, when it is resolved, and after each failure that moved groups.
+    """
+
+
+def _settings(function: Callable[..., None]) -> Callable[..., None]:
+    """Add the options for everything that can also be changed later."""
+    for option in (
+        secret_file_option,
+        click.option(
+            "--alive-every",
+            "alive_every_s",
+            metavar="TIME",
+            type=Amount("s"),
+            help="Send no alerts to this webhook, but a heartbeat at this interval while the cluster works. An "
+            "external monitor then notices if all nodes are down. At least 10s; 0 turns it off.",
+        ),
+        click.option(
+            "--user",
+            callback=not_empty,
+            metavar="USER",
+            help="User at the mail server (its password: --secret-file password=FILE), or system user that runs the "
+            "command.",
+        ),
+        click.option("--sender", callback=not_empty, metavar="ADDRESS", help="Mail address of the sender."),
+        click.option(
+            "--server",
+            callback=not_empty,
+            metavar="HOST[:PORT]",
+            help="Mail server. Default, and with `-`: the mail server of the node that sends the mail.",
+        ),
+        click.option(
+            "--kind",
+            "kinds",
+            callback=not_empty,
+            multiple=True,
+            metavar="KIND",
+            help="Send only such alerts: `incident`, or the code of a problem, such as group_not_online. Repeat the "
+            "option for more kinds. Default: all.",
+        ),
+        click.option(
+            "--severity",
+            type=click.Choice(["warning", "error"]),
+            help="`error`: send only errors. `warning`: send everything (default).",
+        ),
+    ):
+        function = option(function)
+    return function
+
+
+def _text(value: str | None) -> str | None:
+    """Return the value of an option. `-` stands for an empty text, which an option cannot have."""
+    return "" if value == "-" else value
+
+
+@alert.command()
+@click.argument("name", metavar="RECEIVER")
+@click.option(
+    "--mail",
+    callback=not_empty,
+    metavar="ADDRESS",
+    help="Send mail to this address. Separate several addresses by commas.",
+)
+@click.option(
+    "--webhook",
+    callback=not_empty,
+    metavar="URL",
+    help="POST alerts to this URL. If the URL is a secret, write `-`, and pass it with --secret-file url=FILE.",
+)
+@click.option(
+    "--command",
+    callback=not_empty,
+    metavar="FILE",
+    help="Run this program on the node that sends the alert. Needs --user.",
+)
+@_settings
+@changes
+def create(
+    session: Session,
+    name: str,
+    mail: str | None,
+    webhook: str | None,
+    command: str | None,
+    severity: str | None,
+    kinds: tuple[str, ...],
+    server: str | None,
+    sender: str | None,
+    user: str | None,
+    alive_every_s: int | None,
+    secrets: tuple[str, ...],
+) -> None:
+    r"""Create an alert receiver.
+
+    Specify --mail, --webhook or --command. Webhooks and commands get the alert as JSON.
+
+    \b
+    Examples:
+      quorate alert create ops --mail ops@example.org --server mail.example.org
+      quorate alert create chat --webhook https://chat.example.org/hooks/7 --severity error
+      quorate alert create watcher --webhook https://example.org/ping/7 --alive-every 1min
+    """
+    from quorate.model.problems import Refused, error
+    from quorate.schema.alerts import NewAlertReceiver
+
+    ways = {way: target for way, target in (("mail", mail), ("webhook", webhook), ("command", command)) if target}
+    if len(ways) != 1:
+        raise Refused([error("alert_way_missing")])
+    ((way, target),) = ways.items()
+    request = NewAlertReceiver(
+        name=name,
+        way=way,  # type: ignore[arg-type]
+        target=_text(target) or "",
+        severity=severity or "warning",  # type: ignore[arg-type]
+        kinds=kinds,
+        server=_text(server) or "",
+        sender=_text(sender) or "",
+        user=_text(user) or "",
+        alive_every_s=alive_every_s or 0,
+        secrets=secrets_in(secrets),
+    )
+    session.finish(
+        session.change("POST", "alert-receivers", body=request), f"created; try it: quorate alert test {name}"
+    )
+
+
+@alert.command("set")
+@click.argument("name", metavar="RECEIVER")
+@click.option(
+    "--mode", "way", type=click.Choice(["mail", "webhook", "command"]), help="New delivery mode. Also needs --target."
+)
+@click.option(
+    "--target",
+    callback=not_empty,
+    metavar="TARGET",
+    help="New mail address, webhook URL or program. If the URL is a secret, write `-`, and pass it with "
+    "--secret-file url=FILE.",
+)
+@_settings
+@changes
+def change(
+    session: Session,
+    name: str,
+    way: str | None,
+    target: str | None,
+    severity: str | None,
+    kinds: tuple[str, ...],
+    server: str | None,
+    sender: str | None,
+    user: str | None,
+    alive_every_s: int | None,
+    secrets: tuple[str, ...],
+) -> None:
+    r"""Change an alert receiver.
+
+    `--kind all` sends all kinds of alerts again. A secret stays as it is until --secret-file replaces it.
+
+    \b
+    Examples:
+      quorate alert set ops --severity error
+      quorate alert set ops --secret-file password=FILE
+    """
+    from quorate.schema.alerts import AlertReceiverChange
+
+    request = AlertReceiverChange(
+        way=way,  # type: ignore[arg-type]
+        target=_text(target),
+        severity=severity,  # type: ignore[arg-type]
+        kinds=() if kinds == ("all",) else kinds or None,
+        server=_text(server),
+        sender=_text(sender),
+        user=_text(user),
+        alive_every_s=alive_every_s,
+        secrets=dict(secrets_in(secrets)),
+    )
+    session.finish(session.change("PATCH", "alert-receivers", name, body=request), "changed")
+
+
+@alert.command()
+@click.argument("name", metavar="RECEIVER")
+@changes
+def delete(session: Session, name: str) -> None:
+    r"""Delete an alert receiver.
+
+    \b
+    Example:
+      quorate alert delete ops
+    """
+    session.finish(session.change("DELETE", "alert-receivers", name), "deleted")
+
+
+@alert.command("list")
+@click.argument("name", metavar="[RECEIVER]", required=False)
+@click.option("--history", is_flag=True, help="List the last 100 alerts instead, and who was notified.")
+@reads
+def list_receivers(session: Session, name: str | None, history: bool) -> None:
+    r"""List the alert receivers, or the alerts that were sent.
+
+    With RECEIVER, show its details. Passwords and other secrets are not shown.
+
+    \b
+    Examples:
+      quorate alert list
+      quorate alert list ops
+      quorate alert list --history
+    """
+    from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView
+
+    if history:
+        refuse_options("with --history", "name")
+        session.show(session.fetch(AlertList, "alerts"))
+    elif name is None:
+        session.show(session.fetch(AlertReceiverList, "alert-receivers"))
+    else:
+        session.show(session.fetch(AlertReceiverView, "alert-receivers", name))
+
+
+@alert.command("test")
+@click.argument("name", metavar="RECEIVER")
+@reads
+def check(session: Session, name: str) -> None:
+    r"""Send a test alert.
+
+    The node to which this command connects sends the alert. Run the command on every node, because each node may have
+    to send alerts. The exit status is 1 if the receiver cannot be reached.
+
+    \b
+    Example:
+      quorate alert test ops
+    """
+    from quorate.schema.alerts import AlertTest
+
+    found = session.cluster.ask(AlertTest, "POST", "alert-receivers", name, "test")
+    session.show(found)
+    sys.exit(Exit.OK if found.succeeded else Exit.FAILED)

@@ -1,0 +1,256 @@
+"""The commands `quorate fence`, for fence devices."""
+
+from __future__ import annotations
+
+import sys
+from typing import Literal
+
+import click
+
+from quorate.cli.amounts import Amount
+from quorate.cli.exit_statuses import Exit
+from quorate.cli.noun import Noun
+from quorate.cli.secret_files import secret_file_option, secrets_in
+from quorate.cli.session import Session, changes, not_empty, parse_pairs, reads
+
+
+@click.group(cls=Noun)
+def fence() -> None:
+    """Set up and test fence devices (STONITH).
+
+    With a fence device, the groups of an unreachable node can start on other nodes sooner.
+    """
+
+
+@fence.command("list")
+@click.argument("name", metavar="[DEVICE]", required=False)
+@reads
+def list_devices(session: Session, name: str | None) -> None:
+    r"""List the fence devices, and the nodes that have none.
+
+    With DEVICE, show its details and when the cluster last used it. Secrets are not shown.
+
+    \b
+    Examples:
+      quorate fence list
+      quorate fence list ipmi-node2
+    """
+    from quorate.schema.fencing import FenceDeviceList, FenceDeviceView
+
+    session.show(
+        session.fetch(FenceDeviceList, "fence") if name is None else session.fetch(FenceDeviceView, "fence", name)
+    )
+
+
+@fence.command()
+@click.argument("name", metavar="DEVICE")
+@click.option(
+    "--agent",
+    required=True,
+    metavar="PROGRAM",
+    help="Program that controls the device (fence agent), such as fence_ipmilan.",
+)
+@click.option(
+    "--node",
+    "plugs",
+    multiple=True,
+    metavar="NODE=PLUG",
+    help="Node that the device can fence, and the name or number of this node at the device (its plug). Repeat the "
+    "option for more nodes.",
+)
+@click.option(
+    "--set",
+    "parameters",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set a parameter of the fence agent, for example the address of the device. For passwords, use --secret-file.",
+)
+@secret_file_option
+@click.option(
+    "--action",
+    type=click.Choice(["off", "reboot"]),
+    default="off",
+    show_default=True,
+    help="What the device does with an unreachable node: power it off, or reboot it.",
+)
+@click.option(
+    "--level",
+    default=1,
+    show_default=True,
+    metavar="1-9",
+    help="Order of this device if a node has several: the cluster uses all devices of level 1 first. If one of them "
+    "fails, it uses all devices of the next level.",
+)
+@click.option(
+    "--delay",
+    "delay_ms",
+    type=Amount("ms"),
+    default=0,
+    help="Wait this long before this device fences a failed node. If the node returns in this time, it is not fenced.",
+)
+@click.option(
+    "--retries",
+    default=1,
+    show_default=True,
+    metavar="N",
+    help="If a call of the fence agent fails, retry it at most N times.",
+)
+@click.option(
+    "--call-timeout",
+    "call_timeout_s",
+    type=Amount("s"),
+    default="30s",
+    show_default=True,
+    help="Timeout of one call of the fence agent.",
+)
+@changes
+def create(
+    session: Session,
+    name: str,
+    agent: str,
+    plugs: tuple[str, ...],
+    parameters: tuple[str, ...],
+    secrets: tuple[str, ...],
+    action: str,
+    level: int,
+    delay_ms: int,
+    retries: int,
+    call_timeout_s: int,
+) -> None:
+    r"""Create a fence device.
+
+    If a node seems to have failed, the cluster uses this device to fence the node. The fence agent must be installed on
+    every node. Test the new device with `quorate fence test`.
+
+    \b
+    Example:
+      quorate fence create ipmi-node2 --agent fence_ipmilan --node node2=1 \
+        --set ip=10.0.0.12 --set username=admin \
+        --secret-file password=/root/ipmi-password
+    """
+    from quorate.schema.fencing import NewFenceDevice
+
+    request = NewFenceDevice(
+        name=name,
+        agent=agent,
+        plugs=parse_pairs("--node", plugs),
+        parameters=_parameters(parameters),
+        secrets=secrets_in(secrets),
+        action="reboot" if action == "reboot" else "off",
+        level=level,
+        delay_ms=delay_ms,
+        retries=retries,
+        timeout_s=call_timeout_s,
+    )
+    session.finish(session.change("POST", "fence", body=request), f"created; try it: quorate fence test {name}")
+
+
+@fence.command("set")
+@click.argument("name", metavar="DEVICE")
+@click.option(
+    "--set",
+    "parameters",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set a parameter of the fence agent. `NAME=` removes the parameter. For passwords, use --secret-file.",
+)
+@secret_file_option
+@click.option("--agent", metavar="PROGRAM", callback=not_empty, help="Use another fence agent.")
+@click.option(
+    "--node",
+    "plugs",
+    multiple=True,
+    metavar="NODE=PLUG",
+    help="Replace the nodes that the device can fence. Repeat the option for each node.",
+)
+@click.option(
+    "--action",
+    type=click.Choice(["off", "reboot"]),
+    help="What the device does with an unreachable node: power it off, or reboot it.",
+)
+@click.option("--level", type=int, metavar="1-9", help="Order of this device if a node has several. Level 1 is first.")
+@click.option("--delay", "delay_ms", type=Amount("ms"), help="Wait this long before fencing a failed node.")
+@click.option("--retries", type=int, metavar="N", help="Retry a failed call of the fence agent at most N times.")
+@click.option("--call-timeout", "call_timeout_s", type=Amount("s"), help="Timeout of one call of the fence agent.")
+@changes
+def set_parameters(
+    session: Session,
+    name: str,
+    parameters: tuple[str, ...],
+    secrets: tuple[str, ...],
+    agent: str | None,
+    plugs: tuple[str, ...],
+    action: Literal["off", "reboot"] | None,
+    level: int | None,
+    delay_ms: int | None,
+    retries: int | None,
+    call_timeout_s: int | None,
+) -> None:
+    r"""Change a fence device.
+
+    Test the changed device with `quorate fence test`.
+
+    \b
+    Example:
+      quorate fence set ipmi-node2 --secret-file password=/root/ipmi-password
+    """
+    from quorate.schema.fencing import FenceChange
+
+    request = FenceChange(
+        parameters={entry: value or None for entry, value in _parameters(parameters).items()},
+        secrets=dict(secrets_in(secrets)),
+        agent=agent,
+        plugs=parse_pairs("--node", plugs) or None,
+        action=action,
+        level=level,
+        delay_ms=delay_ms,
+        retries=retries,
+        timeout_s=call_timeout_s,
+    )
+    session.finish(session.change("PATCH", "fence", name, body=request), f"changed; try it: quorate fence test {name}")
+
+
+@fence.command()
+@click.argument("name", metavar="DEVICE")
+@changes
+def delete(session: Session, name: str) -> None:
+    r"""Delete a fence device.
+
+    The cluster then no longer uses this device to fence nodes. A call to the device that has already begun continues.
+
+    \b
+    Example:
+      quorate fence delete ipmi-node2
+    """
+    session.finish(session.change("DELETE", "fence", name), "deleted")
+
+
+@fence.command("test")
+@click.argument("name", metavar="DEVICE")
+@reads
+def check(session: Session, name: str) -> None:
+    r"""Test a fence device without fencing a node.
+
+    The node that runs the test queries the state of the device and of every plug. The exit status is 1 if the test
+    fails. Run the test on every node, because any node may have to use the device.
+
+    \b
+    Example:
+      quorate fence test ipmi-node2
+    """
+    from quorate.schema.fencing import FenceTest
+
+    found = session.fetch(FenceTest, "fence", name, "test")
+    session.show(found)
+    sys.exit(Exit.OK if found.succeeded else Exit.FAILED)
+
+
+def _parameters(given: tuple[str, ...]) -> dict[str, str]:
+    """Return the values of the options --set. Raise Refused if one of them looks like a secret."""
+    from quorate.model.problems import Refused, error
+    from quorate.model.secret_rule import is_secret_name
+
+    found = parse_pairs("--set", given)
+    if secrets := [name for name, value in found.items() if value and is_secret_name(name)]:
+        raise Refused([error("secret_in_arguments", property=name) for name in secrets])
+    return found

@@ -1,0 +1,348 @@
+"""The commands `quorate node`, for the nodes of the cluster. `this_machine` has those for this machine as a node."""
+
+from __future__ import annotations
+
+import click
+
+from quorate.cli.commands.maintenance import of_node
+from quorate.cli.commands.nodes.this_machine import cleanup, join, renew_certificate, run, state
+from quorate.cli.noun import Noun
+from quorate.cli.property_values import change_properties
+from quorate.cli.questions import ask
+from quorate.cli.session import SERVICE_RESTART_S, Session, changes, not_empty, reads, refuse_options
+from quorate.cli.stop_result import finish_after, node_ended, node_restarted
+from quorate.model.messages.message import with_kind
+
+
+@click.group(cls=Noun, places={"check": "nodes.check:check"})
+def node() -> None:
+    """Add, run, pause, drain, stop, restart and evict nodes."""
+
+
+for _command in (join, run, renew_certificate, state, cleanup, of_node):
+    node.add_command(_command)
+
+
+@node.command("list")
+@reads
+def list_nodes(session: Session) -> None:
+    r"""List all nodes with their states.
+
+    \b
+    Example:
+      quorate node list
+    """
+    from quorate.schema.objects import NodeList
+
+    session.show(session.fetch(NodeList, "nodes"))
+
+
+@node.command()
+@click.argument("name", metavar="NODE")
+@click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
+@reads
+def show(session: Session, name: str, with_defaults: bool) -> None:
+    r"""Show one node: its state, vote, groups and addresses.
+
+    \b
+    Example:
+      quorate node show node2
+    """
+    from quorate.schema.objects import NodeView
+
+    session.show(session.fetch(NodeView, "nodes", name, query={"all": "true"} if with_defaults else None))
+
+
+@node.command()
+@click.argument("name", metavar="NODE")
+@changes
+def pause(session: Session, name: str) -> None:
+    r"""Pause (cordon) a node, so that it takes no new groups.
+
+    Groups on the node keep running. `quorate node resume` ends the pause.
+
+    \b
+    Example:
+      quorate node pause node2
+    """
+    session.finish(session.change("POST", "nodes", name, "pause"), "paused")
+
+
+@node.command()
+@click.argument("name", metavar="NODE")
+@click.option(
+    "--failback",
+    type=click.Choice(["policy", "immediate"]),
+    default="policy",
+    show_default=True,
+    help="`immediate`: all groups that a drain moved away return to this node now. `policy`: only groups return that "
+    "prefer this node and have automatic failback.",
+)
+@click.option(
+    "--from-quarantine", is_flag=True, help="Only clear the node's quarantine and failure count, so that it can rejoin."
+)
+@changes
+def resume(session: Session, name: str, failback: str, from_quarantine: bool) -> None:
+    r"""Resume a paused, drained or quarantined node.
+
+    The command also cancels an eviction of the node, as long as the groups have not left the node.
+
+    \b
+    Examples:
+      quorate node resume node2 --failback immediate
+      quorate node resume --from-quarantine node2
+    """
+    from quorate.schema.nodes import ResumeRequest
+    from quorate.schema.objects import NodeView
+
+    if from_quarantine:
+        refuse_options("with --from-quarantine", "failback")
+        had_one = session.fetch(NodeView, "nodes", name).quarantined_until
+        done = "the quarantine has ended" if had_one else "was not in quarantine; its earlier failures no longer count"
+        session.finish(session.change("POST", "nodes", name, "clear-quarantine"), done)
+    parameters = ResumeRequest(failback=failback)
+    session.finish(session.change("POST", "nodes", name, "resume", body=parameters), "takes groups again")
+
+
+@node.command()
+@click.argument("name", metavar="NODE")
+@click.option(
+    "--to",
+    "target",
+    default="",
+    metavar="NODE",
+    callback=not_empty,
+    help="Move all groups to this node. By default, and if this node cannot take a group, the cluster chooses the "
+    "best node.",
+)
+@changes
+def drain(session: Session, name: str, target: str) -> None:
+    r"""Pause a node and move all its groups away.
+
+    Each group stops, and then starts on another node. A group that no other node can take stays on the node and keeps
+    running. `quorate node resume` lets the node take groups again.
+
+    \b
+    Example:
+      quorate node drain node2 --wait
+    """
+    from quorate.schema.nodes import DrainRequest
+
+    changed = session.change("POST", "nodes", name, "drain", body=DrainRequest(target=target))
+    session.finish(changed, "drained", "paused; its groups are moving away")
+
+
+@node.command()
+@click.argument("name", metavar="NODE")
+@changes
+def stop(session: Session, name: str) -> None:
+    r"""Stop a node after its groups have moved away.
+
+    Groups that no other node can take go offline. The node stays a member of the cluster. To start the node again, use
+    `quorate node run` or `systemctl start quorate` on its machine.
+
+    \b
+    Example:
+      quorate node stop node2 --wait
+    """
+    changed = session.change("POST", "nodes", name, "stop")
+    if session.wait_s is not None and changed.outcome == "accepted":
+        # The node itself has answered, and its last answer was that it stops.
+        here = _is_this_machine(name)
+        finish_after(session, changed, "stopped", lambda: node_ended(session, here=here))
+    session.finish(changed, "stopped", "is stopping; its groups move away first")
+
+
+@node.command()
+@click.argument("name", metavar="[NODE]", required=False)
+@changes
+def upgrade(session: Session, name: str | None) -> None:
+    r"""Upgrade a node in place, while its groups keep running.
+
+    Without NODE, the node of this machine is upgraded. The installed version must first prove that it can take over.
+    Otherwise the node keeps its version, and the status says why. Several nodes are upgraded one at a time.
+
+    \b
+    Example:
+      quorate node upgrade node2 --wait
+    """
+    session.patience_s = SERVICE_RESTART_S  # the service that answers may be the one that is replaced
+    changed = session.change("POST", "nodes", name or _this_node(), "upgrade")
+    session.finish(changed, "upgraded", "is being upgraded; its groups run on")
+
+
+@node.command()
+@click.argument("name", metavar="NODE")
+@changes
+def restart(session: Session, name: str) -> None:
+    r"""Restart a node after its groups have moved away.
+
+    The node starts with the version that is installed on its machine, and takes groups again. Groups return to
+    the node only if they have automatic failback. Groups that no other node can take are offline during the restart.
+
+    \b
+    Example:
+      quorate node restart node2 --wait
+    """
+    from quorate.schema.objects import NodeView
+
+    former = session.fetch(NodeView, "nodes", name).incarnation
+    changed = session.change("POST", "nodes", name, "restart")
+    if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has answered
+        finish_after(session, changed, "restarted", lambda: node_restarted(session, name, former))
+    session.finish(changed, "restarted", "is restarting; its groups move away first")
+
+
+@node.command()
+@click.argument("name", metavar="NODE")
+@click.option(
+    "--force", is_flag=True, help="Evict the node even if no other node can take its groups. These groups go offline."
+)
+@changes
+def evict(session: Session, name: str, force: bool) -> None:
+    r"""Remove a node from the cluster permanently.
+
+    If the node is up, its groups move to other nodes first. When the groups have moved, the node stops, and its files
+    are kept under another name. If the node is down, it is removed immediately.
+
+    The command is refused if the cluster needs the vote of the node, or if no other node can take its groups. As long
+    as the groups have not left the node, `quorate node resume` cancels the eviction.
+
+    \b
+    Example:
+      quorate node evict node3 --wait
+    """
+    from quorate.schema.nodes import EvictRequest
+
+    here = _is_this_machine(name)
+    changed = session.change("POST", "nodes", name, "evict", body=EvictRequest(force=force))
+    if here and session.wait_s is not None and changed.outcome == "accepted":
+        finish_after(session, changed, "evicted", _is_evicted)
+    session.finish(changed, "evicted", "is being evicted; its groups move away first")
+
+
+@node.command("set")
+@click.argument("name", metavar="NODE")
+@click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
+@changes
+def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> None:
+    r"""Set properties of a node.
+
+    `quorate config show node` lists all properties. For example, `site` is the place of the node, and `weight=0` means
+    that the node never votes. `NAME=` without a value restores the default.
+
+    \b
+    Example:
+      quorate node set node3 site=berlin
+    """
+    change_properties(session, "node", "NAME=VALUE", properties, "nodes", name)
+
+
+@node.command("rebuild-member")
+@click.argument("name", metavar="NODE")
+@click.option("--force", is_flag=True, help="Rebuild the node's etcd member even if it is not corrupt.")
+@changes
+def rebuild_member(session: Session, name: str, force: bool) -> None:
+    r"""Rebuild the etcd member of a node.
+
+    Use this command if its data are corrupt. The node gets all data from the other voters. Without this node, the other
+    voters must still have a majority of all votes. The corrupt files are kept under another name. Groups on the node
+    keep running.
+
+    \b
+    Example:
+      quorate node rebuild-member node2 --wait
+    """
+    from quorate.schema.nodes import RebuildRequest
+
+    changed = session.change("POST", "nodes", name, "rebuild-member", body=RebuildRequest(force=force))
+    session.finish(changed, "its database member is rebuilt", "its database member is being rebuilt")
+
+
+@node.command()
+@click.argument("name", metavar="NODE")
+@click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
+@changes
+def fence(session: Session, name: str, yes: bool) -> None:
+    r"""Fence a node: power it off with its fence device.
+
+    Its groups fail over as after a power loss. The command first shows what would happen, and asks for the name of the
+    node. For a planned stop, use `quorate node stop`.
+
+    \b
+    Example:
+      quorate node fence node2
+    """
+    from quorate.cli.commands.failover_tests.what_if import show_loss
+    from quorate.model.problems import Refused, error, quoted
+
+    found = session.change("POST", "nodes", name, "fence", preview=True)
+    if session.preview or not (yes or session.as_json):
+        show_loss(session, "node-loss", found.name)
+    if session.preview:
+        return
+    if not yes and (typed := ask(f"To switch {with_kind(found.name)} off, type its name", "--yes")) != found.name:
+        raise Refused([error("fence_not_confirmed", given=quoted(typed), node=found.name)])
+    session.wait_s = session.timeout_s
+    session.finish(session.change("POST", "nodes", name, "fence"), "fenced", failed="not fenced")
+
+
+@node.command("confirm-off")
+@click.argument("name", metavar="NODE")
+@click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
+@changes
+def confirm_off(session: Session, name: str, yes: bool) -> None:
+    r"""Confirm that an unreachable node is powered off.
+
+    The groups of the node can then start on other nodes without further delay. Check the machine first. If it still
+    runs, the groups run twice (split brain) and can corrupt their data.
+
+    The command is refused if another node still receives heartbeats from the node, or if the cluster does not suspect
+    that the node has failed.
+
+    \b
+    Example:
+      quorate node confirm-off node2
+    """
+    from quorate.schema.nodes import ConfirmOffRequest
+    from quorate.schema.objects import NodeView
+
+    found = session.fetch(NodeView, "nodes", name)
+    known = yes or session.preview
+    again = found.name if known else ask(f"If {with_kind(found.name)} is certainly off, type its name", "--yes")
+    changed = session.change("POST", "nodes", name, "confirm-off", body=ConfirmOffRequest(name=again))
+    session.finish(changed, "declared down; its groups can start on other nodes", "confirmed off")
+
+
+def _is_evicted() -> bool:
+    """Return True if the node of this machine has been evicted and has ended.
+
+    At the end of an eviction, this machine has no daemon that could respond. Therefore only the state directory of the
+    node shows that the node was evicted.
+    """
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.hardening import is_locked
+
+    file_paths = FilePaths.from_environment()
+    return not file_paths.identity.exists() and not is_locked(file_paths.sentinel_lock)
+
+
+def _this_node() -> str:
+    """Return the name of the node of this machine. Raises Refused if this machine is no node."""
+    from quorate.model.problems import Refused, error
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.setup.local_status import local_state
+
+    here = local_state(FilePaths.from_environment())
+    if not here.number:
+        raise Refused([error("node_not_given", where="node")])
+    return here.node
+
+
+def _is_this_machine(name: str) -> bool:
+    """Return True if the node with this name is this machine."""
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.setup.local_status import local_state
+
+    here = local_state(FilePaths.from_environment())
+    return bool(here.number) and name.casefold() in {here.node.casefold(), str(here.number)}

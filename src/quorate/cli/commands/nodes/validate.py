@@ -1,0 +1,248 @@
+"""The command `quorate validate`, which checks machines and the networks between them."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime as dt
+import os
+import shlex
+import socket
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from quorate.cli.exit_statuses import Exit
+from quorate.cli.other_machines import Ssh, answer_words, host_names, measure, say_step, ssh_options, storage_options
+from quorate.cli.session import Session, not_empty, reads, refuse_options
+from quorate.cli.terminal import say, write_file_text
+from quorate.model.shown_text import counted
+from quorate.runtime.own_programs import python_module
+
+if TYPE_CHECKING:
+    from quorate.core.validation.measurements import Measurements
+    from quorate.node.validation.conversation import Conversation
+    from quorate.node.validation.joining import RunningCluster
+
+DEFAULT_PORT: Final = 7404
+"""The port at which a machine waits for others if its node would have no web console."""
+
+
+@click.command()
+@click.argument("hosts", metavar="[HOST]...", nargs=-1, callback=host_names)
+@click.option(
+    "--wait-for",
+    type=click.IntRange(1, 63),
+    metavar="N",
+    help="Check this machine and N others without ssh. The command prints what to type on the others.",
+)
+@click.option("--meet", callback=not_empty, metavar="WORD", help="Take part in the validation of a machine that waits.")
+@click.option("--this-machine", is_flag=True, help="Check only this machine.")
+@click.option(
+    "--join",
+    is_flag=True,
+    help="Check if the machines could join the cluster of this node. Use it with HOST or --wait-for.",
+)
+@ssh_options
+@click.option(
+    "--storage",
+    multiple=True,
+    callback=not_empty,
+    metavar="PATH",
+    help="Also check if this shared directory or disk can be a quorum storage, which needs locks or reservations. "
+    "Repeat the option for more paths.",
+)
+@click.option(
+    "--reserve",
+    is_flag=True,
+    help="Also reserve each disk of --storage for a few seconds. All other machines must be refused. Use this "
+    "option only if no machine outside this validation uses the disks, because it could not write to them.",
+)
+@click.option("--html", metavar="FILE", callback=not_empty, help="Also write the report as an HTML file.")
+@click.option("--answer", is_flag=True, hidden=True, help="Take part in a validation that another machine has begun.")
+@reads
+def validate(
+    session: Session,
+    hosts: tuple[str, ...],
+    wait_for: int | None,
+    meet: str | None,
+    this_machine: bool,
+    join: bool,
+    sudo: bool,
+    storage: tuple[str, ...],
+    reserve: bool,
+    html: str | None,
+    ssh: str,
+    answer: bool,
+) -> None:
+    r"""Validate machines and their networks, before or after creating a cluster.
+
+    Without HOST, the command checks the running cluster, and never disturbs a group. If this machine belongs to no
+    cluster, the command checks only this machine.
+
+    With the names of machines, the command checks them before they are nodes. It runs `quorate validate` on each HOST
+    over ssh, and needs no daemon there. Nothing is installed or stored. HOST can be the name of this machine.
+
+    With --join, on a node of a cluster, the command checks what would be wrong if the machines joined. All nodes take
+    part, and no group is disturbed.
+
+    The exit status is 0 if no check failed. Warnings do not change it.
+
+    \b
+    Examples:
+      quorate validate root@n1 root@n2 root@n3
+      quorate validate --join root@n4
+    """
+    from quorate.core.validation.report import make_report
+    from quorate.model.problems import Refused, error
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.validation.answering import answer_on_pipes
+    from quorate.output.validation import validation_page
+    from quorate.schema.validation import ValidationReport
+
+    if answer:
+        asyncio.run(answer_on_pipes(FilePaths.from_environment(), storage, sys.stdin.buffer, sys.stdout.buffer))
+        return None
+    if meet:
+        asyncio.run(_take_part(meet, storage))
+        return say("this machine has taken part; the report is on the machine that waited")
+    if hosts:
+        refuse_options("with names of machines", "this_machine", "endpoint")
+    else:
+        refuse_options("without names of machines", "ssh", "sudo")
+    if not (hosts or wait_for):
+        refuse_options("without other machines", "join", "reserve")
+    if join or not storage:
+        refuse_options("with --join" if join else "without --storage", "reserve")  # a node may use the disks
+    now, cluster = f"{dt.datetime.now(dt.UTC):%FT%TZ}", None
+    if join:
+        cluster, storage = _cluster_to_join(session, storage)
+    if wait_for:
+        refuse_options("with --wait-for", "this_machine", "endpoint")
+        report = make_report(asyncio.run(_wait_for(wait_for, storage, cluster, reserve=reserve)), now)
+    elif hosts or this_machine or not _knows_cluster(session.endpoint):
+        report = make_report(asyncio.run(measure(hosts, Ssh(ssh, sudo), storage, cluster, reserve=reserve)), now)
+    else:
+        refuse_options("in a running cluster", "storage")
+        report = session.fetch(ValidationReport, "validation")
+    if html:
+        from quorate.files.paths import locate_file, write_file
+        from quorate.web.validation_report import report_as_html
+
+        try:
+            if html == "/dev/stdout":
+                write_file_text(report_as_html(report))
+            else:
+                with locate_file(str(Path(html).absolute())) as location:
+                    write_file(location.folder, location.name, report_as_html(report).encode(), 0o644)
+        except OSError as problem:
+            raise Refused(
+                [error("validation_report_not_written", where="html", file=html, problem=problem.strerror or problem)]
+            ) from problem
+    session.show(report, validation_page)
+    has_failed = any(check.result == "failed" for check in report.checks)
+    if hosts and not (has_failed or session.as_json):
+        words = ("quorate", "cluster", "create", "NAME", *hosts, *["--sudo"] * sudo)
+        say("")
+        say(f"next: {'quorate token create' if cluster else shlex.join(words)}")
+    sys.exit(Exit.FAILED if has_failed else Exit.OK)
+
+
+def _knows_cluster(endpoint: str) -> bool:
+    """Return False if this machine knows no cluster. Raise NoConnection if it is not clear which one is meant."""
+    from quorate.client.endpoints import find_endpoints
+    from quorate.client.errors import NoConnection
+
+    try:
+        return bool(find_endpoints(endpoint))
+    except NoConnection as failure:
+        if any(problem.code not in {"no_cluster_here", "service_not_answering"} for problem in failure.problems):
+            raise
+        return False
+
+
+def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[RunningCluster, tuple[str, ...]]:
+    """Return the cluster of this node, and the paths that a new machine must reach.
+
+    These are the paths in `storage`, and the quorum storage.
+    """
+    from quorate.model.problems import Refused, error
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.validation.joining import RunningCluster
+    from quorate.schema.objects import ClusterStatus
+    from quorate.schema.probes import JoiningAnswer, JoiningCheck
+    from quorate.schema.quorum import QuorumView
+    from quorate.schema.validation import ValidationReport
+    from quorate.wire.probe_permit import KEY_BYTES, RANDOM_BYTES, make_permit
+
+    file_paths = FilePaths.from_environment()
+    try:
+        key = file_paths.heartbeat_key.read_bytes()[:KEY_BYTES]
+    except OSError as problem:
+        raise Refused([error("validation_not_on_a_node", problem=problem.strerror)]) from problem
+
+    def ask(check: JoiningCheck) -> JoiningAnswer:
+        return session.cluster.ask(JoiningAnswer, "POST", "validation", "joining", body=check)
+
+    cluster = RunningCluster(
+        status=session.fetch(ClusterStatus, "cluster"),
+        report=session.fetch(ValidationReport, "validation"),
+        permit=make_permit(os.urandom(RANDOM_BYTES), key).hex(),
+        ask=ask,
+    )
+    quorum = session.fetch(QuorumView, "quorum")
+    shared = (quorum.path,) if quorum.kind in {"directory", "block_device"} else ()
+    return cluster, tuple(dict.fromkeys((*storage, *shared)))
+
+
+async def _wait_for(
+    count: int, storage: tuple[str, ...], cluster: RunningCluster | None, *, reserve: bool
+) -> Measurements:
+    """Measure this machine, and the others on which the user runs the command that is printed.
+
+    If this machine is a node, its web console uses the usual port. So it waits at the TCP port with the number of the
+    port for heartbeats, which is free.
+    """
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.config.settings import load
+    from quorate.node.validation.asking import measure_machines
+    from quorate.node.validation.conversation import run_command
+    from quorate.node.validation.facts import other_addresses
+    from quorate.node.validation.meeting import wait_for_machines
+
+    settings, own_name = load(FilePaths.from_environment().settings), socket.gethostname()
+    port = settings.heartbeat_port if cluster is not None else settings.console_port or DEFAULT_PORT
+    where, paths = counted(count, "other machine"), storage_options(storage)
+    others = await wait_for_machines(
+        count,
+        own_name,
+        [(address, port) for address in other_addresses()],
+        lambda word: say_step(f"on {where}, run: {shlex.join(('quorate', 'validate', '--meet', word, *paths))}"),
+    )
+    openings = {name: _ready(conversation) for name, conversation in others.items()}
+    if cluster is None:
+        openings = {own_name: run_command(python_module("quorate", *answer_words(storage))), **openings}
+    return await measure_machines(openings, settings, say_step, storage=storage, reserves=reserve, cluster=cluster)
+
+
+async def _ready(conversation: Conversation) -> Conversation:
+    return conversation
+
+
+async def _take_part(word: str, storage: tuple[str, ...]) -> None:
+    from quorate.model.problems import Refused, error
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.validation.answering import answer
+    from quorate.node.validation.meeting import connect
+    from quorate.wire.join_token import BadToken, decode_token
+
+    try:
+        token = decode_token(word)
+    except BadToken as problem:
+        raise Refused([error("validation_word_wrong", where="meet", problem=problem)]) from problem
+    reader, writer = await connect(token)
+    try:
+        await answer(FilePaths.from_environment(), storage, reader, writer.write)
+    finally:
+        writer.close()

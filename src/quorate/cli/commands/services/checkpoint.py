@@ -1,0 +1,59 @@
+"""The command `quorate resource checkpoints`, for files that are replicated with a resource."""
+
+from __future__ import annotations
+
+import click
+
+from quorate.cli.session import Session, changes, chosen_flag, refuse_options, required
+from quorate.cli.terminal import print_page
+
+
+@click.command()
+@click.argument("resource", metavar="RESOURCE")
+@click.argument("path", metavar="[PATH]", required=False)
+@click.option("--add", is_flag=True, help="Replicate the file or directory PATH with the resource.")
+@click.option("--remove", is_flag=True, help="Stop replicating PATH, and delete its saved copy. The node keeps PATH.")
+@click.option("--secret", is_flag=True, help="With --add: encrypt the saved files. Only the nodes can decrypt them.")
+@changes
+def checkpoints(session: Session, resource: str, path: str | None, add: bool, remove: bool, secret: bool) -> None:
+    r"""List, add or remove the replicated files of a resource.
+
+    A checkpoint is a file or directory that the cluster saves while the resource is online. Before the resource starts
+    on another node, the cluster restores it there.
+
+    PATH is absolute, and the same on every node. Name only files that belong to this resource alone. Do not change them
+    while the resource is offline: such changes are lost when it starts.
+
+    \b
+    Examples:
+      quorate resource checkpoints site
+      quorate resource checkpoints --add site /srv/site/state
+    """
+    from quorate.schema.resources import CheckpointList, NewCheckpoint
+
+    if chosen_flag(add=add, remove=remove) == "add":
+        body = NewCheckpoint(path=required(path, "PATH"), secret=secret)
+        session.finish(session.change("POST", "resources", resource, "checkpoints", body=body), "checkpoint added")
+    refuse_options("without --add", "secret")
+    if remove:
+        changed = session.change("DELETE", "resources", resource, "checkpoints", query={"path": required(path, "PATH")})
+        session.finish(changed, "checkpoint removed")
+    session.only_reads("without --add or --remove", "path")
+    found = session.fetch(CheckpointList, "resources", resource, "checkpoints")
+    if session.as_json:
+        return session.print_json(found)
+    from quorate.output.page import Page, Section, Table
+
+    rows = tuple(
+        (
+            point.path,
+            "yes" if point.secret else "no",
+            point.saved_at or "not yet",
+            point.saved_by or "-",
+            str(point.size_bytes),
+            point.problem or "-",
+        )
+        for point in found.checkpoints
+    )
+    columns = ("path", "encrypted", "saved at", "saved by", "bytes", "problem")
+    print_page(Page((Section(table=Table(columns, rows)),)))

@@ -1,0 +1,140 @@
+"""The commands `quorate resource depends-on` and `quorate resource dependencies`."""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING, NoReturn
+
+import click
+
+from quorate.cli.exit_statuses import Exit
+from quorate.cli.session import Session, changes, chosen_flag, print_problem, reads, refuse_options, required
+from quorate.cli.terminal import say, write_file_text
+from quorate.output.page import Page, Section, Table
+
+if TYPE_CHECKING:
+    from quorate.schema.dependencies import DependencyView, GroupDependencies, ImpactView
+
+
+@click.command("depends-on")
+@click.argument("name", metavar="RESOURCE")
+@click.argument("provider", metavar="PROVIDER")
+@click.option("--remove", is_flag=True, help="Remove this dependency instead.")
+@changes
+def depends_on(session: Session, name: str, provider: str, remove: bool) -> None:
+    r"""Add or remove one dependency of a resource.
+
+    With the dependency, RESOURCE starts only after PROVIDER. If RESOURCE is online, PROVIDER must be online, too. Both
+    must be in the same group. The other dependencies of RESOURCE stay.
+
+    \b
+    Examples:
+      quorate resource depends-on site addr
+      quorate resource depends-on --remove site addr
+    """
+    from quorate.schema.dependencies import DependencyRequest
+
+    verb, done = ("remove-dependency", "no longer") if remove else ("add-dependency", "now")
+    changed = session.change("POST", "resources", name, verb, body=DependencyRequest(on=provider))
+    session.finish(changed, f"{done} depends on {provider}")
+
+
+@click.command()
+@click.argument("name", metavar="RESOURCE")
+@click.argument("provider", metavar="[PROVIDER]", required=False)
+@click.option("--group", is_flag=True, help="Take the name as a group, and show the dependencies of all its resources.")
+@click.option("--dot", is_flag=True, help="Print a Graphviz graph (DOT) of all connected resources.")
+@click.option("--impact", is_flag=True, help="Show what goes offline with the resource, and what stays online.")
+@click.option("--check", is_flag=True, help="Check if RESOURCE could depend on PROVIDER. If not, the exit status is 2.")
+@reads
+def dependencies(
+    session: Session, name: str, provider: str | None, group: bool, dot: bool, impact: bool, check: bool
+) -> None:
+    r"""Show what a resource depends on, and what depends on it.
+
+    The text shows only direct dependencies. If the resource is not online, --impact assumes that its whole group is.
+
+    \b
+    Examples:
+      quorate resource dependencies site
+      quorate resource dependencies --group web --dot | dot -Tsvg > web.svg
+      quorate resource dependencies --impact addr
+      quorate resource dependencies --check site addr
+    """
+    from quorate.schema.dependencies import DependencyView, GroupDependencies, ImpactView
+
+    chosen_flag(check=check, impact=impact, group=group, dot=dot and not group)
+    if check:
+        _check(session, name, required(provider, "PROVIDER"))
+    refuse_options("without --check", "provider")
+    if impact:
+        effects = session.fetch(ImpactView, "resources", name, "impact")
+        session.show(effects, lambda effects: Page((Section(sentences=tuple(impact_lines(effects))),)))
+    elif group:
+        whole = session.fetch(GroupDependencies, "groups", name, "dependencies")
+        if dot:
+            _print_graph(whole)
+        else:
+            session.show(whole, report_page)
+    else:
+        found = session.fetch(DependencyView, "resources", name, "dependencies")
+        if dot:
+            _print_graph(session.fetch(GroupDependencies, "groups", found.group, "dependencies"), found.resource)
+        else:
+            session.show(found, dependency_page)
+
+
+def _check(session: Session, name: str, provider: str) -> NoReturn:
+    from quorate.schema.dependencies import DependencyAnswer
+
+    found = session.fetch(DependencyAnswer, "resources", name, "can-depend", query={"on": provider})
+    if session.as_json:
+        session.print_json(found)
+    else:
+        say(f"resource {found.resource} {'can' if found.possible else 'cannot'} depend on {found.on}")
+        for problem in found.problems:
+            print_problem(problem)
+    sys.exit(Exit.OK if found.possible else Exit.REFUSED)
+
+
+def _print_graph(found: GroupDependencies, about: str = "") -> None:
+    from quorate.output.dependency_graph import dependency_graph
+
+    refuse_options("with --dot", "as_json")
+    write_file_text(dependency_graph(found, about))
+
+
+def dependency_page(found: DependencyView) -> Page:
+    """Return the page that shows the dependencies of one resource."""
+    facts = (
+        ("resource", f"{found.resource} of group {found.group}"),
+        ("depends on", found.expression or "nothing"),
+        ("depends on (IDs)", found.expression_by_id or "-"),
+        ("needed by", ", ".join(found.provides_for) or "nothing"),
+        ("starts after", ", ".join(found.starts_after) or "nothing"),
+    )
+    return Page((Section(facts=facts),))
+
+
+def report_page(found: GroupDependencies) -> Page:
+    """Return the page that shows the dependencies of a group, with one row for each resource."""
+    rows = tuple(
+        (one.resource, one.expression or "-", ", ".join(one.provides_for) or "-", ", ".join(one.starts_after) or "-")
+        for one in found.resources
+    )
+    table = Table(("resource", "depends on", "needed by", "starts after"), rows)
+    return Page((Section(heading=f"group {found.group}", table=table),))
+
+
+def impact_lines(found: ImpactView) -> list[str]:
+    """Return the sentences that say what goes offline with the resource."""
+    head = f"if resource {found.resource} goes offline"
+    if found.assumed:
+        head += " while its whole group is online (the resource is not online now)"
+    lines = [f"{head}, these resources go offline first: {', '.join(found.goes_offline)}"]
+    if not found.goes_offline:
+        lines = [f"{head}, no other resource of group {found.group} goes offline"]
+    return lines + [
+        f"resource {one.resource} stays online, because it can use {', '.join(one.by)} instead"
+        for one in found.unaffected
+    ]

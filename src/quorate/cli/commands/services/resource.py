@@ -1,0 +1,183 @@
+"""The commands `quorate resource`, for resources."""
+
+from __future__ import annotations
+
+import click
+
+from quorate.cli.noun import Noun
+from quorate.cli.session import (
+    Session,
+    changes,
+    ignore_locked,
+    reads,
+)
+
+PLACES = {
+    "create": "services.resource_definition:create",
+    "set": "services.resource_definition:set_properties",
+    "copy": "services.resource_definition:copy",
+    "checkpoints": "services.checkpoint:checkpoints",
+    "depends-on": "services.dependency:depends_on",
+    "dependencies": "services.dependency:dependencies",
+    "type": "services.resource_type:resource_type",
+    "maintenance": "maintenance:of_resource",
+}
+"""The module and the name of each verb that is defined elsewhere."""
+
+
+@click.group(cls=Noun, places=PLACES)
+def resource() -> None:
+    """Create, start, stop and change resources.
+
+    A resource is one thing that the cluster starts, monitors and stops, such as a virtual IP or a program.
+    """
+
+
+@resource.command()
+@click.argument("name", metavar="RESOURCE")
+@ignore_locked
+@changes
+def start(session: Session, name: str, ignore_locked: bool) -> None:
+    r"""Start a resource, and keep it online.
+
+    The resources that this resource depends on start, too. Other resources that should be offline stay offline. The
+    failure counts of the group are reset.
+
+    The command is refused during maintenance of the group, and if the group cannot run on its current node.
+
+    \b
+    Example:
+      quorate resource start site --wait
+    """
+    changed = session.change("POST", "resources", name, "start", ignore_locked=ignore_locked)
+    session.finish(changed, "online", "is starting")
+
+
+@resource.command()
+@click.argument("name", metavar="RESOURCE")
+@ignore_locked
+@changes
+def stop(session: Session, name: str, ignore_locked: bool) -> None:
+    r"""Stop a resource, and keep it offline.
+
+    Resources that depend on this resource stop first, and start again when this resource is online again. Maintenance
+    of the resource ends.
+
+    \b
+    Example:
+      quorate resource stop site --wait
+    """
+    changed = session.change("POST", "resources", name, "stop", ignore_locked=ignore_locked)
+    session.finish(changed, "offline", "is stopping")
+
+
+@resource.command()
+@click.argument("name", metavar="RESOURCE")
+@ignore_locked
+@changes
+def restart(session: Session, name: str, ignore_locked: bool) -> None:
+    r"""Restart a resource on its node.
+
+    Resources that depend on it restart, too. That does not count as a failure. If the resource does not run, the
+    command starts it.
+
+    \b
+    Example:
+      quorate resource restart site --wait
+    """
+    changed = session.change("POST", "resources", name, "restart", ignore_locked=ignore_locked)
+    session.finish(changed, "restarted", "is restarting", failed="did not start again on its node")
+
+
+@resource.command()
+@click.argument("name", metavar="RESOURCE")
+@changes
+def fail(session: Session, name: str) -> None:
+    r"""Treat a resource as failed, to test a failover.
+
+    The cluster terminates the resource and counts a failure. The restart settings of the resource decide if it
+    restarts, or if its group moves to another node. The command is refused if the resource is not online.
+
+    \b
+    Example:
+      quorate resource fail site --reason "failover test"
+    """
+    session.finish(session.change("POST", "resources", name, "fail"), "treated as failed", "is being treated as failed")
+
+
+@resource.command()
+@click.argument("name", metavar="RESOURCE")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Delete the resource even if other resources depend on it. These resources lose this dependency.",
+)
+@changes
+def delete(session: Session, name: str, force: bool) -> None:
+    r"""Delete a resource that is offline.
+
+    The command is refused if the resource is not offline. Without --force, the command is also refused if other
+    resources depend on the resource.
+
+    \b
+    Example:
+      quorate resource delete site
+    """
+    session.finish(session.change("DELETE", "resources", name, drop_dependencies=force), "deleted")
+
+
+@resource.command("move-to-group")
+@click.argument("name", metavar="RESOURCE")
+@click.argument("group", metavar="GROUP")
+@changes
+def move_to_group(session: Session, name: str, group: str) -> None:
+    r"""Move a resource to another group.
+
+    Resources that are connected with this resource by dependencies or by --starts-after move, too. All resources that
+    move must be offline, and both groups must be on the same node.
+
+    \b
+    Example:
+      quorate resource move-to-group site shop
+    """
+    from quorate.schema.resources import MoveResourceRequest
+
+    changed = session.change("POST", "resources", name, "group", body=MoveResourceRequest(group=group))
+    session.finish(changed, f"is now in group {group}")
+
+
+@resource.command("list")
+@click.argument("text", default="", metavar="[TEXT]")
+@reads
+def list_resources(session: Session, text: str) -> None:
+    r"""List all resources with their states and nodes.
+
+    With TEXT, list only resources whose names contain this text.
+
+    \b
+    Examples:
+      quorate resource list
+      quorate resource list shop
+    """
+    from quorate.schema.objects import ResourceList
+
+    session.show(session.fetch(ResourceList, "resources", query={"text": text} if text else None))
+
+
+@resource.command()
+@click.argument("name", metavar="RESOURCE")
+@click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
+@reads
+def show(session: Session, name: str, with_defaults: bool) -> None:
+    r"""Show one resource with its properties.
+
+    Properties that have their defaults are left out. If several groups have a resource with this name, write
+    GROUP/NAME.
+
+    \b
+    Example:
+      quorate resource show web/site
+    """
+    from quorate.schema.objects import ResourceView
+
+    session.show(session.fetch(ResourceView, "resources", name, query={"all": "true"} if with_defaults else None))

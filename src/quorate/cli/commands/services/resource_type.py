@@ -1,0 +1,212 @@
+"""The commands `quorate resource type`: show the resource types of a node, and check and register your own types."""
+
+from __future__ import annotations
+
+import signal
+import sys
+
+import click
+
+from quorate.cli.exit_statuses import Exit
+from quorate.cli.noun import Noun
+from quorate.cli.property_values import given_properties, secret_properties
+from quorate.cli.secret_files import secret_file_option
+from quorate.cli.session import Session, changes, local, not_empty, reads
+
+
+@click.group("type", cls=Noun)
+def resource_type() -> None:
+    """List resource types, and check and register your own."""
+
+
+@resource_type.command("list")
+@click.argument("text", default="", metavar="[TEXT]")
+@reads
+def list_types(session: Session, text: str) -> None:
+    r"""List the resource types of the responding node.
+
+    With TEXT, the list has every type whose name contains TEXT: also each systemd service and each OCF agent.
+
+    \b
+    Example:
+      quorate resource type list nginx
+    """
+    from quorate.schema.resource_types import TypeList
+
+    session.show(session.fetch(TypeList, "resource-types", query={"text": text} if text else None))
+
+
+@resource_type.command("show")
+@click.argument("name", metavar="TYPE")
+@reads
+def show_type(session: Session, name: str) -> None:
+    r"""Show the properties of a resource type, with their defaults.
+
+    Set these properties with `quorate resource create NAME=VALUE`.
+
+    \b
+    Example:
+      quorate resource type show generic_application
+    """
+    from quorate.schema.resource_types import TypeView
+
+    session.show(session.fetch(TypeView, "resource-types", name))
+
+
+@resource_type.command("register")
+@click.argument("file", metavar="FILE|TYPE")
+@click.option("--remove", is_flag=True, help="Unregister TYPE on all nodes. No resource may have this type.")
+@changes
+def register_type(session: Session, file: str, remove: bool) -> None:
+    r"""Register, replace or remove your own resource type.
+
+    FILE is a Python file with the name of the type. Its code runs as root on every node. The command returns when all
+    nodes that are up have the type. Other nodes get it when they start or join. A running resource uses a new version
+    at its next start.
+
+    \b
+    Examples:
+      quorate resource type register ./static_site.py
+      quorate resource type register --remove static_site
+    """
+    from pathlib import Path
+
+    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.resources.registered_type import MAX_CODE_BYTES
+    from quorate.schema.resource_types import TypeCode
+
+    if remove:
+        session.finish(session.change("DELETE", "resource-types", file), "unregistered")
+    path = Path(file)
+    if path.suffix != ".py":
+        raise Refused([error("type_file_name", file=quoted(file))])
+    try:
+        with path.open("rb") as opened:
+            content = opened.read(MAX_CODE_BYTES + 1)
+        if len(content) > MAX_CODE_BYTES:
+            raise Refused([error("type_code_too_large", most=MAX_CODE_BYTES >> 10)])
+        request = TypeCode(code=content.decode())
+    except (OSError, UnicodeDecodeError) as problem:
+        why = problem.strerror if isinstance(problem, OSError) else "it is not a text in UTF-8"
+        raise Refused([error("file_not_readable", source=f"file {quoted(file)}", problem=why)]) from problem
+    if not session.preview:
+        session.wait_s = session.timeout_s  # the next command usually needs the type
+    session.finish(session.change("PUT", "resource-types", path.stem, body=request), "registered")
+
+
+@resource_type.command("check")
+@click.argument("name", metavar="TYPE|FILE")
+@click.option(
+    "--set",
+    "properties",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set a property of the resource that is used for the check. Repeat the option for more properties.",
+)
+@secret_file_option
+@click.option(
+    "--lab",
+    "in_lab",
+    is_flag=True,
+    help="Run the type for real, on a machine that is created only for the check (needs root).",
+)
+@click.option(
+    "--write",
+    metavar="COMMAND",
+    default="",
+    callback=not_empty,
+    help="For a replicated type: shell command that writes one number.",
+)
+@click.option(
+    "--read",
+    metavar="COMMAND",
+    default="",
+    callback=not_empty,
+    help="For a replicated type: shell command that prints all numbers.",
+)
+@click.option("--rounds", type=click.IntRange(1), default=9, show_default=True, help="Number of failures to inject.")
+@click.option("--seed", type=int, default=1, show_default=True, help="Random seed that chooses the failing nodes.")
+@local
+def check_type(
+    session: Session,
+    name: str,
+    properties: tuple[str, ...],
+    secrets: tuple[str, ...],
+    in_lab: bool,
+    write: str,
+    read: str,
+    rounds: int,
+    seed: int,
+) -> None:
+    r"""Check a resource type that you have written, or an OCF agent.
+
+    Give the name of an installed type, or a `.py` file. The command calls the methods of the type in every order, but
+    everything that the type uses through its context exists only in memory.
+
+    With --lab, the type starts and stops real programs, on a machine that is created only for the check. The command
+    kills and freezes them, interrupts the start, and looks for everything that is left. Use --lab for OCF agents, for
+    types that change the machine by themselves, and for types that send requests to their program.
+
+    A type with a replica on each node runs on three machines, which fail in many ways while clients write. --write is a
+    shell command that writes the number $NUMBER to the database at $ADDRESS. It must exit with status 0 only if the
+    database has acknowledged the change. --read prints all numbers.
+
+    \b
+    Example:
+      quorate resource type check ./static_site.py --set folder=/srv/www
+      sudo quorate resource type check ./static_site.py --set folder=/srv/www --lab
+      sudo quorate resource type check ./my_database.py --lab --write ./write.sh --read ./read.sh
+    """
+    import asyncio
+    from pathlib import Path
+
+    from quorate.cli.terminal import say
+    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.resources.resource_type import complete_properties
+    from quorate.resources import UnknownType, built_in_name, find_type
+    from quorate.resources.loading.own_types import TypeUnusable, load_from, type_file
+    from quorate.schema.resource_types import TypeCheck, TypeCheckResult
+    from quorate.sdk.testing import BLOCK_LIMIT_S, Blocked, end_if_blocked, run_checks
+
+    is_file = "/" in name or name.endswith(".py")
+    file = Path(name).absolute() if is_file else type_file(name)
+    try:
+        with end_if_blocked(BLOCK_LIMIT_S):
+            kind = load_from(file) if is_file and file else find_type(name)
+    except Blocked:
+        reason = f"its code does not end within {BLOCK_LIMIT_S:g} s when it is loaded"
+        raise Refused([error("type_file_unusable", file=quoted(name), reason=reason)]) from None
+    except (TypeUnusable, UnknownType) as problem:
+        if is_file:
+            raise Refused([error("type_file_unusable", file=quoted(name), reason=str(problem))]) from problem
+        raise Refused([error("type_unusable", type=quoted(name), reason=str(problem))]) from problem
+    find, manifest = kind.manifest.find, kind.manifest
+    given = given_properties("--set", properties, find) | secret_properties(secrets, find)
+    if manifest.is_replicated and not (in_lab and write and read):
+        raise Refused([error("type_check_needs_clients", type=manifest.name)])
+    if in_lab:
+        from quorate.lab.type_check.on_machine import check_on_machine
+        from quorate.lab.type_check.replicas import ClientCommands, check_replicas
+
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            signal.signal(number, lambda received, _: sys.exit(128 + received))  # the machines are removed first
+        own_file = None if built_in_name(name) else file
+
+        def report(text: str) -> None:
+            say(f"{text} ...", err=True)
+
+        if manifest.is_replicated:
+            complete_properties(manifest, given)  # refuse wrong properties before the machines start
+            options = [word for one in properties for word in ("--set", one)]
+            options += [word for one in secrets for word in ("--secret-file", one)]
+            commands = ClientCommands(write=write, read=read)
+            checks = check_replicas(manifest, own_file, options, commands, rounds, seed, report)
+        else:
+            checks = check_on_machine(manifest, own_file, given, report)
+    elif manifest.changes_more or name.startswith("ocf:"):
+        raise Refused([error("type_check_needs_lab", type=manifest.name)])
+    else:
+        in_memory = asyncio.run(run_checks(kind, given))
+        checks = tuple(TypeCheck(rule=one.rule, fault=one.fault) for one in in_memory)
+    session.show(TypeCheckResult(type=manifest.name, checks=checks))
+    sys.exit(Exit.FAILED if any(one.fault and not one.advice for one in checks) else Exit.OK)

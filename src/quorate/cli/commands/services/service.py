@@ -1,0 +1,314 @@
+"""The commands `quorate add` and `quorate remove`, for highly available services."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from shlex import quote
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from quorate.cli.lease_question import with_chosen_lease
+from quorate.cli.other_machines import say_step
+from quorate.cli.questions import ask
+from quorate.cli.secret_files import secret_file_option
+from quorate.cli.session import (
+    Session,
+    changes,
+    ignore_agent,
+    ignore_locked,
+    not_empty,
+    parse_pairs,
+    print_problem,
+    split_names,
+)
+from quorate.cli.terminal import say
+
+if TYPE_CHECKING:
+    from quorate.model.problems import Problem
+    from quorate.output.service_templates import Template
+    from quorate.schema.objects import GroupView, ResourceView
+    from quorate.schema.resources import NewResource
+
+KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
+"""The options that choose a template. Without one, the group has only a disk, an address, or both."""
+OF_REPLICATED_DISK: Final = re.compile(r"(minor|take_over_from|copy_rate_mib|disk_timeout_ms|device@[^=]+)=")
+"""The properties that do not belong to the server, but to the replicated disk below it."""
+DATA_PROPERTIES: Final = ("data_folder", "wal_folder", "device", "volume_group", "folder", "volumes", "definition")
+"""The properties of built-in types that say where a service keeps its data."""
+FIRST_START_S: Final = 120.0
+"""The default timeout. The first start can create a database, or fetch an image."""
+
+
+@click.command()
+@click.argument("name", metavar="NAME")
+@click.argument("properties", nargs=-1, metavar="[PROPERTY=VALUE]...")
+@click.option("--unit", metavar="UNIT", callback=not_empty, help="Run this systemd unit, such as nginx.")
+@click.option("--program", metavar="COMMAND", callback=not_empty, help="Run this command. Needs user=USER.")
+@click.option("--agent", metavar="AGENT", callback=not_empty, help="Run this OCF agent, such as heartbeat:nginx.")
+@click.option("--container", metavar="IMAGE", callback=not_empty, help="Run this image with Podman.")
+@click.option("--vm", metavar="FILE", callback=not_empty, help="Run the virtual machine in this XML file.")
+@click.option("--share", metavar="DIR", callback=not_empty, help="Export this over NFS. Needs clients=NET.")
+@click.option("--smb", metavar="DIR", callback=not_empty, help="Share this over SMB. Needs users.")
+@click.option("--postgresql", is_flag=True, help="Create a PostgreSQL database with replicas.")
+@click.option("--redis", is_flag=True, help="Create Redis with replicas. Needs password.")
+@click.option("--address", metavar="ADDRESS/PREFIX", callback=not_empty, help="The virtual IP for clients.")
+@click.option("--mode", type=click.Choice(["arp", "routed"]), help="How the virtual IP is announced. BGP: routed.")
+@click.option("--probe-port", metavar="PORT", callback=not_empty, help="Port for a load balancer's health probes.")
+@click.option(
+    "--cloud",
+    type=click.Choice(["aws-route", "aws-private", "hetzner", "command"]),
+    metavar="PROVIDER",
+    help="aws-route, aws-private, hetzner or command.",
+)
+@click.option("--route-tables", metavar="ID,ID", callback=not_empty, help="The tables for --cloud aws-route.")
+@click.option("--cloud-command", metavar="COMMAND", callback=not_empty, help="The program for --cloud command.")
+@click.option(
+    "--health-check", metavar="CHECK", callback=not_empty, help="Probe, such as http://ADDRESS/ or tcp://ADDRESS:80."
+)
+@click.option(
+    "--instances",
+    metavar="NUMBER|all",
+    callback=not_empty,
+    help="Run this many instances, each on its own node.",
+)
+@click.option("--disk", metavar="DEVICE", callback=not_empty, help="Mount this disk first.")
+@click.option("--replicated", is_flag=True, help="Format --disk, and mirror it on two nodes.")
+@click.option("--mount-point", metavar="DIR", callback=not_empty, help="Mount the disk here.")
+@click.option("--file-system", metavar="KIND", callback=not_empty, help="File system of the disk. Default: ext4.")
+@click.option("--preferred", default="", metavar="NODE,NODE", callback=not_empty, help="Prefer these nodes.")
+@click.option("--possible-owner", default="", metavar="NODE,NODE", callback=not_empty, help="Run only on these nodes.")
+@click.option("--no-start", is_flag=True, help="Leave the new group offline.")
+@secret_file_option
+@ignore_agent
+@changes
+def add(
+    session: Session,
+    /,
+    name: str,
+    properties: tuple[str, ...],
+    preferred: str,
+    possible_owner: str,
+    no_start: bool,
+    secrets: tuple[str, ...],
+    ignore_agent: bool,
+    **options: str | bool | None,
+) -> None:
+    r"""Make a service highly available.
+
+    The command creates the group NAME with the resources server, address and disk, starts it, and waits. Properties are
+    those of the server: see `quorate resource type show TYPE`.
+
+    \b
+    Examples:
+      quorate add web --unit nginx --address 192.0.2.10/24
+      quorate add db --postgresql --address 192.0.2.11/24
+    """
+    from quorate.cli.node_checks import node_warnings, with_findings
+    from quorate.model.base import replace
+    from quorate.model.problems import Refused
+    from quorate.output.service_templates import NODE, REPLICATED, address_group, changes_of
+    from quorate.schema.can_run import question_about
+    from quorate.schema.changes import SeveralChanges
+
+    template, answers = _answers({f"--{key.replace('_', '-')}": value for key, value in options.items() if value})
+    answers |= {"template": template.key, "name": name, "start": "no" if no_start else "yes"}
+    answers |= {NODE + node: "first" for node in split_names(preferred)}
+    owners = split_names(possible_owner)
+    of_disk = tuple(word for word in properties if answers.get("replicated") and OF_REPLICATED_DISK.match(word))
+    answers |= {"minor": parse_pairs("PROPERTY", of_disk).get("minor", "")}
+    resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
+    resources = _with_properties(session, resources, tuple(word for word in properties if word not in of_disk), secrets)
+    resources = tuple(_replicated(session, one, of_disk) if one.name == REPLICATED else one for one in resources)
+    found = tuple(one for new in resources for one in node_warnings(session, question_about(new), needs_address=True))
+    request = SeveralChanges(changes=changes_of(answers, resources), title=name)
+    try:
+        if not (no_start or session.preview):
+            if not session.as_json:  # a refusal must come before the announcement
+                session.change("POST", "changes", body=request, ignore_agent=ignore_agent, preview=True)
+                say_step(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
+            source = click.get_current_context().get_parameter_source("timeout_s")
+            session.wait_s = FIRST_START_S if source is click.core.ParameterSource.DEFAULT else session.timeout_s
+        changed = session.change("POST", "changes", body=request, ignore_agent=ignore_agent)
+    except Refused as refused:
+        raise Refused([_placed(one, resources) for one in refused.problems]) from None
+    changed = with_findings(with_chosen_lease(session, changed), found)
+    failed = f"created, but it does not start. Correct it, or remove it with: quorate remove {quote(name)}"
+    if session.preview and not session.as_json:
+        for disk in (one.properties for one in resources if one.name == REPLICATED):
+            if not disk.get("take_over_from"):
+                say(f"The first start would format {disk['device']}, and copy it to the other node.")
+    if session.as_json or session.preview or changed.outcome not in {"done", "accepted"}:
+        session.finish(changed, "created", failed=failed)
+    for problem in changed.warnings:
+        print_problem(problem)
+    front = address_group(answers) if answers.get("address") else name
+    _say_next(session, name, front, answers.get("address", ""), is_started=not no_start)
+
+
+def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]:
+    """Return the template that these options choose, and their values as answers to its questions. Raise Refused."""
+    from quorate.model.problems import Refused, error
+    from quorate.output.service_templates import TEMPLATES
+
+    chosen = [kind for kind in KINDS if f"--{kind}" in given]
+    chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
+    if len(chosen) != 1:
+        raise Refused(
+            [error("service_kind_unclear", options=", ".join(f"--{kind}" for kind in (*KINDS, "disk", "address")))]
+        )
+    (template,) = (one for one in TEMPLATES if one.key == chosen[0])
+    asked = {one.option: one.name for other in (*TEMPLATES, template) for one in other.questions}
+    needed = [one.option for one in template.questions if one.option and not (one.is_optional or one.default)]
+    if given.keys() & {"--disk", "--replicated", "--mount-point", "--file-system"}:
+        needed += ["--disk", "--mount-point"]
+    if given.keys() & {"--mode", "--cloud", "--route-tables", "--cloud-command"}:
+        needed += ["--address", *(["--cloud"] if given.keys() & {"--route-tables", "--cloud-command"} else [])]
+    command = click.get_current_context().command_path
+    if "--instances" in given and all(one.option != "--instances" for one in template.questions):
+        raise Refused([error("service_without_copies", option=f"--{template.key}")])
+    if missing := [option for option in dict.fromkeys(needed) if option not in given]:
+        raise Refused([error("option_missing", command=command, option=option) for option in missing])
+    return template, {
+        asked[option]: value if isinstance(value, str) else "yes" for option, value in given.items() if option in asked
+    }
+
+
+def _with_properties(
+    session: Session, resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
+) -> tuple[NewResource, ...]:
+    """Return the resources, of which the server has these properties. Without a server, the disk has them."""
+    from quorate.cli.property_values import secret_properties
+    from quorate.cli.resource_settings import finder_of_type, resource_properties
+    from quorate.model.base import replace
+    from quorate.output.service_templates import CLOUD, SERVER
+
+    token = tuple(word for word in secrets if word.startswith("token="))
+    if token and (cloud := next((one for one in resources if one.name == CLOUD), None)):
+        with_token = replace(cloud, properties=cloud.properties | secret_properties(token, lambda _: None))
+        resources = tuple(with_token if one is cloud else one for one in resources)
+        secrets = tuple(word for word in secrets if word not in token)
+    main = next((one for one in resources if one.name == SERVER), None)
+    main = main or next((one for one in resources if one.name == "disk"), resources[0])
+    private, common = resource_properties(properties, secrets, {}, finder_of_type(session, main.type))
+    changed = replace(
+        main,
+        properties=main.properties | private,
+        common=main.common | common,
+        secrets=tuple(parse_pairs("--secret-file", secrets)),
+    )
+    return tuple(changed if one is main else one for one in resources)
+
+
+def _replicated(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
+    """Return the replicated disk with these properties. In a cluster of two nodes, nobody has to name its nodes."""
+    from quorate.cli.resource_settings import finder_of_type, resource_properties
+    from quorate.model.base import replace
+    from quorate.schema.objects import ClusterStatus
+
+    private, _ = resource_properties(properties, (), {}, finder_of_type(session, disk.type))
+    owners = disk.possible_owners or tuple(node.name for node in session.fetch(ClusterStatus, "cluster").nodes)
+    return replace(disk, properties=disk.properties | private, possible_owners=owners)
+
+
+def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
+    """Return a problem that names the resource instead of the number of its change."""
+    from quorate.model.base import replace
+
+    names = {str(number): one.name for number, one in enumerate(resources, len({one.group for one in resources}))}
+    return replace(problem, where=re.sub(r"^changes\.(\d+)", lambda found: names.get(found[1], "group"), problem.where))
+
+
+def _say_next(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
+    from quorate.model.resources.replicated_disks import REPLICATED_DISK
+    from quorate.output.copies import place_of
+    from quorate.schema.objects import ClusterStatus, GroupView
+
+    group = session.fetch(GroupView, "groups", name)
+    owner = group.owner or session.fetch(GroupView, "groups", front).owner
+    place = f"{name} runs on {place_of(group)}" + (f", at {address.partition('/')[0]}" if address else "")
+    place += f", which is on {owner} (group {front})" if front != name else ""
+    say(place if is_started else f"{name} is created, and offline")
+    for database in (one for one in group.resources if one.type == "postgresql"):
+        say(f"to create users and databases, log in on {group.owner if is_started else 'its node after the start'}:")
+        say(f"  {_login_command(database)}")
+    if is_started and any(one.type == REPLICATED_DISK for one in group.resources):
+        say(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
+    for problem in session.fetch(ClusterStatus, "cluster").problems:
+        if problem.where == f"group.{group.name}" and problem.code in {"watchdog_missing", "fence_device_missing"}:
+            print_problem(problem)
+    if not is_started:
+        starts = (f"quorate group start {quote(one)} --wait" for one in dict.fromkeys((name, front)))
+        return say(f"next: {'; '.join(starts)}")
+    drill = f"quorate drill kill {owner or 'NODE'} --wait"
+    return say(f"next: when quorate status shows no problems, test a failover: {drill}")
+
+
+def _login_command(database: ResourceView) -> str:
+    """Return the command with which root becomes the administrator of a PostgreSQL database, who has no password."""
+    from quorate.model.resources.resource_type import complete_properties
+    from quorate.resources.postgresql.manifest import MANIFEST
+
+    values = complete_properties(MANIFEST, database.properties)
+    return f"sudo -u {values['user']} psql -p {values['port']} postgres"
+
+
+@click.command()
+@click.argument("name", metavar="GROUP")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@ignore_locked
+@changes
+def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
+    r"""Remove a service, and show which data stay.
+
+    The opposite of `quorate add`: the command stops the group, and deletes it with its resources, secrets and
+    checkpoints. It does the same with GROUP-address, the group with the virtual IP of a cloned service. Data on disks,
+    database directories and backups are not deleted.
+
+    The command always waits. If a group is not offline after --timeout, it is not deleted.
+
+    \b
+    Examples:
+      quorate remove web
+      quorate remove db --dry-run
+    """
+    from quorate.model.base import replace
+    from quorate.model.problems import Refused, error, warning
+    from quorate.schema.objects import GroupList, GroupView
+
+    group = session.fetch(GroupView, "groups", name)
+    fronts = [
+        one
+        for one in session.fetch(GroupList, "groups", query={"text": f"{group.name}-address"}).groups
+        if one.name == f"{group.name}-address" and one.properties.get("needs_copy_of") == [group.name]
+    ]
+    places = [place for one in (group, *fronts) for place in _data_places(session, one)]
+    kept = (warning("data_kept", group=group.name, places="; ".join(places)),) if places else ()
+    if not (yes or session.preview):
+        removed = " and ".join(one.name for one in (group, *fronts))
+        if ask(f"To stop and delete {removed}, type {group.name}", "--yes") != group.name:
+            raise Refused([error("group_deletion_not_confirmed", group=group.name)])
+    session.wait_s = session.timeout_s
+    for front in fronts:
+        changed = session.change("POST", "groups", front.name, "destroy", ignore_locked=ignore_locked)
+        if changed.outcome not in {"done", "preview"}:
+            session.finish(changed, "removed")
+        say_step(f"{front.name}: {'would be removed' if session.preview else 'removed'}")
+    # In a dry run, the address group still exists, so the cluster would refuse to delete the group that it needs.
+    is_blocked = session.preview and bool(fronts)
+    verb = "stop" if is_blocked else "destroy"
+    changed = session.change("POST", "groups", group.name, verb, ignore_locked=ignore_locked, force=is_blocked)
+    done = "removed; " + ("its data stay" if kept else "its programs and their files stay on the nodes")
+    session.finish(replace(changed, warnings=(*changed.warnings, *kept)), done)
+
+
+def _data_places(session: Session, group: GroupView) -> Iterator[str]:
+    """Yield the disks and directories in which the group's resources keep data, including defaults."""
+    from quorate.output.property_value import value_text
+    from quorate.schema.objects import ResourceView
+
+    for resource in group.resources:
+        for one in session.fetch(ResourceView, "resources", resource.id, query={"all": "true"}).settings:
+            if one.value and one.name.partition("@")[0] in DATA_PROPERTIES:
+                yield f"{value_text(one.value)} ({one.name} of {resource.name})"
