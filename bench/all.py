@@ -33,8 +33,8 @@ from quorate.lab.cluster_start import idle_cores
 from quorate.model.base import Damaged, decode
 from quorate.output.render import plain_lines
 
-FOLDER: Final = Path(__file__).parent
-RESULTS: Final = FOLDER / "results"
+DIRECTORY: Final = Path(__file__).parent
+RESULTS: Final = DIRECTORY / "results"
 CLEARING_S: Final = 60.0
 """How long a benchmark may take to remove its lab after its time limit, in seconds."""
 LINES_SHOWN: Final = 10
@@ -128,7 +128,7 @@ def main() -> int:
         return 2
     machine = this_machine()
     if options.stale:
-        done = kept_commands(kept, machine, lambda commit: has_this_product(FOLDER.parent, commit))
+        done = kept_commands(kept, machine, lambda commit: has_this_product(DIRECTORY.parent, commit))
         commands = {command: limit_min for command, limit_min in commands.items() if command not in done}
         if not commands:
             print("These benchmarks have kept figures for this product and this machine. Nothing is left to run.")
@@ -145,7 +145,7 @@ def main() -> int:
         began_s, times = time.monotonic(), PROCESSOR_TIMES.read_text()
         try:
             name, *words = command.split()
-            figures[command], problem = run(FOLDER / f"{name}.py", words, 60 * limit_min)
+            figures[command], problem = run(DIRECTORY / f"{name}.py", words, 60 * limit_min)
         except KeyboardInterrupt:
             failures[command] = "interrupted; the benchmarks after it did not run"
             print("interrupted")
@@ -181,7 +181,7 @@ def try_smallest(chosen: Iterable[Benchmark]) -> int:
     for one in chosen:
         options = ("--profile", "default") if one.profiles else ()  # the profile `fast` needs an idle machine
         try:
-            figures, problem = run(FOLDER / f"{one.name}.py", options, 60 * one.limit_min)
+            figures, problem = run(DIRECTORY / f"{one.name}.py", options, 60 * one.limit_min)
         except KeyboardInterrupt:
             return 1
         problem = problem or ("" if figures else "reports no figure")
@@ -239,8 +239,8 @@ def run(program: Path, options: Sequence[str], limit_s: float) -> tuple[list[Fig
 
     If the benchmark was left out, return its own line about that, which begins with `LEFT_OUT`.
     """
-    with tempfile.TemporaryDirectory() as folder:
-        report, output = Path(folder, "figures"), Path(folder, "output")
+    with tempfile.TemporaryDirectory() as directory:
+        report, output = Path(directory, "figures"), Path(directory, "output")
         report.touch()
         with output.open("wb") as opened:
             benchmark = subprocess.Popen(
@@ -283,7 +283,7 @@ def this_machine() -> str:
 
 def run_to_keep(machine: str, figures: dict[str, list[Figure]], stolen: dict[str, float]) -> Run:
     """Return the run as it is written to a file: without disturbed benchmarks, and rounded to four digits."""
-    words = ("git", "-C", str(FOLDER), "describe", "--always", "--dirty")
+    words = ("git", "-C", str(DIRECTORY), "describe", "--always", "--dirty")
     commit = subprocess.run(words, capture_output=True, text=True, check=False).stdout.strip()
     return Run(
         date=f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",

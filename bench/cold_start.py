@@ -20,7 +20,7 @@ import time
 from figures import exit_status, report_runs, sized
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
@@ -34,14 +34,14 @@ def formation(profile: str) -> tuple[Scenario, float, float]:
 
     Return the cluster, the seconds until all nodes can run groups, and the seconds until all nodes vote.
     """
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None)
     began_s = boot_time_s()
     scenario.bring_up()
     scenario.allow_repeated_failures()
-    entries = failover_phases.read(scenario.lab.folder, began_s)
+    entries = failover_phases.read(scenario.lab.directory, began_s)
     # The logs tell the times. Commands that ask again and again would take the processor time that the nodes need.
     up_s = max(entry.at_s for entry in entries if entry.fields.get("branch") in {"first forming", "admit"})
     voting_s = max(entry.at_s for entry in entries if str(entry.fields.get("detail", "")).endswith("and votes"))
@@ -108,7 +108,7 @@ def main() -> None:
         values = cold(scenario, options.runs, start_s)
         report_runs(f"cold start of three nodes to the group online [{profile}]", values, "s", 4.0)
     finally:
-        clear(default_folder(LAB))
+        clear(default_directory(LAB))
 
 
 if __name__ == "__main__":

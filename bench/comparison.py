@@ -62,17 +62,17 @@ def key_of(figure: Figure) -> str:
     return f"{figure.name} ({figure.unit})" if figure.unit else figure.name
 
 
-def write(folder: Path, run: Run) -> Path:
+def write(directory: Path, run: Run) -> Path:
     """Keep a run. Return the path of its file. The names of the files are in the order of their dates."""
-    folder.mkdir(exist_ok=True)
-    path = folder / f"{run.date.replace(':', '')}.json"
+    directory.mkdir(exist_ok=True)
+    path = directory / f"{run.date.replace(':', '')}.json"
     path.write_bytes(msgspec.json.format(encode(run), indent=2) + b"\n")
     return path
 
 
-def read(folder: Path) -> list[Run]:
+def read(directory: Path) -> list[Run]:
     """Return all kept runs, the newest first."""
-    return [decode(path.read_bytes(), Run, str(path)) for path in sorted(folder.glob("*.json"), reverse=True)]
+    return [decode(path.read_bytes(), Run, str(path)) for path in sorted(directory.glob("*.json"), reverse=True)]
 
 
 def compare(figure: Figure, command: str, machine: str, kept: Iterable[Run]) -> Comparison:

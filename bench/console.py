@@ -49,16 +49,16 @@ def memory_mb(pid: int) -> float:
     return next(int(line.split()[1]) for line in lines if line.startswith("Pss:")) / 1024
 
 
-def browser(folder: Path) -> httpx2.AsyncClient:
+def browser(directory: Path) -> httpx2.AsyncClient:
     """Return a client that is signed in at the console."""
-    transport = httpx2.AsyncHTTPTransport(uds=str(folder / "console-own.sock"))
+    transport = httpx2.AsyncHTTPTransport(uds=str(directory / "console-own.sock"))
     headers = {"cookie": f"{COOKIE}={SESSION}"}
     return httpx2.AsyncClient(transport=transport, base_url="http://console", headers=headers, timeout=60)
 
 
-async def open_overview(folder: Path) -> None:
+async def open_overview(directory: Path) -> None:
     """Keep the overview open, and ask for it again after each change, as the script of the page does."""
-    async with browser(folder) as http, http.stream("GET", "/live") as stream:
+    async with browser(directory) as http, http.stream("GET", "/live") as stream:
         last_s = 0.0
         async for line in stream.aiter_lines():
             if line == "event: changed" and time.monotonic() >= last_s + 1:
@@ -66,9 +66,9 @@ async def open_overview(folder: Path) -> None:
                 await http.get("/")
 
 
-async def readers(folder: Path) -> None:
+async def readers(directory: Path) -> None:
     """Keep many overviews open until the process is killed."""
-    await asyncio.gather(*(open_overview(folder) for _ in range(READERS)))
+    await asyncio.gather(*(open_overview(directory) for _ in range(READERS)))
 
 
 @asynccontextmanager
@@ -96,17 +96,17 @@ async def fill(world: NodeInMemory) -> str:
     return world.group_id("g0007")
 
 
-async def measure(folder: Path) -> list[tuple[str, float, float, str]]:
+async def measure(directory: Path) -> list[tuple[str, float, float, str]]:
     """Return each figure: what it is, its value, its target and its unit."""
-    async with faces_world(folder, NODES) as world:
+    async with faces_world(directory, NODES) as world:
         await fill(world)
         gc.freeze()  # as the service does
         server = ApiServer()
-        console_socket = ConsoleSocket(folder / "console.sock", os.geteuid())
+        console_socket = ConsoleSocket(directory / "console.sock", os.geteuid())
         assert not await server.start(world, None, (), None, console_socket)
-        words = ("-m", "quorate.web.server", folder / "console.sock", folder / "console-own.sock")
-        async with process(*words) as console, browser(folder) as http:
-            while not (folder / "console-own.sock").exists():  # noqa: ASYNC110 - the console reports it in no other way
+        words = ("-m", "quorate.web.server", directory / "console.sock", directory / "console-own.sock")
+        async with process(*words) as console, browser(directory) as http:
+            while not (directory / "console-own.sock").exists():  # noqa: ASYNC110 - the console reports it in no other way
                 await asyncio.sleep(0.05)
             await asyncio.sleep(2)
             before_s = cpu_s(console)
@@ -119,7 +119,7 @@ async def measure(folder: Path) -> list[tuple[str, float, float, str]]:
                 first_ms, complete_ms = await overview_ms(http)
                 visible_ms = await change_ms(world, http, lines)
             memory = memory_mb(console)
-            async with process(__file__, "--readers", folder):
+            async with process(__file__, "--readers", directory):
                 await asyncio.sleep(5)
                 own_s = resource.getrusage(resource.RUSAGE_SELF)
                 end_s = time.monotonic() + READ_S
@@ -179,8 +179,8 @@ def main() -> None:
     if sys.argv[1:2] == ["--readers"]:
         asyncio.run(readers(Path(sys.argv[2])))
         return
-    with tempfile.TemporaryDirectory() as folder:
-        figures = asyncio.run(measure(Path(folder)))
+    with tempfile.TemporaryDirectory() as directory:
+        figures = asyncio.run(measure(Path(directory)))
     for what, value, target, unit in figures:
         report(what, value, unit, target)
 

@@ -22,7 +22,7 @@ from keepalived import SETTINGS
 from other_clusters import NODES, machines, outage_ms, require, run, start
 from placement_speed import World
 from quorate.lab import backends, failover_phases
-from quorate.lab.plan import CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
+from quorate.lab.plan import CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, PORT, Scenario, group_processes, prefer_own_programs
 from quorate.model import keys
 from quorate.model.base import encode
@@ -111,7 +111,7 @@ def measure_quorate(scenario: Scenario, runs: int) -> None:
         rule = f"add rule ip t c ip saddr {CLIENT_NETWORK.address(lab.machine(node).host)} icmp type echo-request drop"
         run(lab, "client", "nft", rule)
         scenario.wait_online(began_s)
-        entries = failover_phases.read(lab.folder, began_s)
+        entries = failover_phases.read(lab.directory, began_s)
         result_s = next(one.at_s for one in entries if one.machine == node and one.event.startswith("check"))
         losses.append(1000 * (next(one.at_s for one in entries if one.event == "group online") - result_s))
         run(lab, "client", "nft", "flush chain ip t c")
@@ -121,7 +121,7 @@ def measure_quorate(scenario: Scenario, runs: int) -> None:
 def measure_keepalived(scenario: Scenario, runs: int) -> None:
     """Report the moves of the address after the end of HAProxy."""
     lab, failures = scenario.lab, []
-    (lab.folder / SHARED_FOLDER / "settings").write_text(SETTINGS)
+    (lab.directory / SHARED_DIRECTORY / "settings").write_text(SETTINGS)
     for node in NODES:
         start(lab, node, *HAPROXY)
         start(lab, node, "keepalived", "--dont-fork", "--log-console", "--vrrp", f"--use-file={SHARED_POINT}/settings")
@@ -144,7 +144,7 @@ def main() -> None:
     has_peer = shutil.which("keepalived", path=backends.base_environment()["PATH"])
     for measure in (measure_quorate, *([measure_keepalived] if has_peer else [])) if runs else ():
         with machines("bench-copies") as scenario:
-            (scenario.lab.folder / SHARED_FOLDER / "haproxy.cfg").write_text(CONFIGURATION)
+            (scenario.lab.directory / SHARED_DIRECTORY / "haproxy.cfg").write_text(CONFIGURATION)
             measure(scenario, runs)
     sys.exit(exit_status())
 

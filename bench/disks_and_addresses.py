@@ -26,7 +26,7 @@ from figures import exit_status, report, report_runs, sized
 from quorate.adapters import file_systems
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.trial_cluster import TrialCluster
 from quorate.resource_host.facilities.holdings import HoldingsClient
@@ -87,8 +87,8 @@ def main() -> None:
 
 def disk_ms(kind: str, how: str) -> float:
     """Release a busy file system or cut it off. Return the time in milliseconds."""
-    with tempfile.TemporaryDirectory() as folder, loop_device(Path(folder, "image"), kind) as device:
-        point = str(Path(folder, "data"))
+    with tempfile.TemporaryDirectory() as directory, loop_device(Path(directory, "image"), kind) as device:
+        point = str(Path(directory, "data"))
         mounts = asyncio.run(mounted(device, point, kind))
         with writer(point):
             began_s = boot_time_s()
@@ -150,9 +150,9 @@ def writer(point: str) -> Iterator[None]:
 
 def addresses_s(count: int) -> float:
     """Return how many seconds it takes to bring a group with this number of addresses online."""
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, 3, "fast", namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
@@ -164,10 +164,10 @@ def addresses_s(count: int) -> float:
         assert done.returncode == 0, done.stderr
         began_s = boot_time_s()
         scenario.cli(1, "group", "start", "many", "--wait")
-        entries = failover_phases.read(lab.folder, began_s)
+        entries = failover_phases.read(lab.directory, began_s)
         return max(entry.at_s for entry in entries if entry.event == "group online") - began_s
     finally:
-        clear(folder)
+        clear(directory)
 
 
 if __name__ == "__main__":

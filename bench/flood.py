@@ -25,7 +25,7 @@ from real_nodes.overload import NodeLogs
 import many_groups
 from figures import exit_status, report, report_runs, sized
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
 
@@ -81,10 +81,10 @@ FLOODS = {"vera": requests(), "victor": 4 * [(path, None) for path in IN_SERVICE
 def flood(lab: Lab) -> Iterator[None]:
     """Flood node1 and node3 during this block. Each gets its requests from the other machine."""
     with contextlib.ExitStack() as stack:
-        log = stack.enter_context((lab.folder / "viewer.log").open("ab"))
+        log = stack.enter_context((lab.directory / "viewer.log").open("ab"))
         pairs = itertools.permutations((lab.machine(1), lab.machine(3)))
         for (source, target), viewer in itertools.product(pairs, FLOODS):
-            words = (sys.executable, "-c", VIEWER, str(lab.folder / viewer), target.networks[0].address(target.host))
+            words = (sys.executable, "-c", VIEWER, str(lab.directory / viewer), target.networks[0].address(target.host))
             stack.enter_context(subprocess.Popen(lab.backend.command(source, words), stdin=subprocess.PIPE, stdout=log))
         yield
 
@@ -107,18 +107,18 @@ def take_over(scenario: Scenario, *, is_flooded: bool) -> float:
 
 def measure(scenario: Scenario, groups: int, runs: int, profile: str) -> None:
     """Prepare the cluster, and report the figures."""
-    folder = scenario.lab.folder
+    directory = scenario.lab.directory
     scenario.bring_up()
     scenario.allow_repeated_failures()
     scenario.make_group(failback=False)
     many_groups.create(scenario, groups)
     for viewer, sent in FLOODS.items():
-        scenario.cli(1, "user", "certificate", viewer, "--role", "viewer", "--directory", str(folder / viewer))
-        (folder / viewer / "requests.json").write_text(json.dumps(sent))
-    logs = NodeLogs(folder)
+        scenario.cli(1, "user", "certificate", viewer, "--role", "viewer", "--directory", str(directory / viewer))
+        (directory / viewer / "requests.json").write_text(json.dumps(sent))
+    logs = NodeLogs(directory)
     with probing(scenario.lab, TARGET, scenario.record_path):
         times_ms = [take_over(scenario, is_flooded=flooded) for flooded in (False, True) * runs]
-    responses = Counter((folder / "viewer.log").read_text().splitlines())
+    responses = Counter((directory / "viewer.log").read_text().splitlines())
     assert responses, "the flood has reached no node"
     for line in (*(f"{count} responses: {what}" for what, count in sorted(responses.items())), *logs.stops()):
         print(f"  {line}")
@@ -137,14 +137,14 @@ def main() -> None:
     parser.add_argument("--profile", choices=("default", "fast"), default="default")
     chosen = parser.parse_args()
     prefer_own_programs()
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, 3, chosen.profile, namespaces=True), lambda _: None)
     try:
         measure(scenario, chosen.groups, chosen.runs, chosen.profile)
     finally:
-        clear(folder)
+        clear(directory)
 
 
 if __name__ == "__main__":

@@ -93,9 +93,9 @@ def private_mb(pid: int) -> float:
     return sum(int(size) for text in texts for size in re.findall(r"^Private_\w+:\s+(\d+)", text, re.MULTILINE)) / 1024
 
 
-def another_host(folder: Path) -> None:
+def another_host(directory: Path) -> None:
     """Print the memory that a resource of its own host needs: that of a host beside another one."""
-    path = folder / "own.sock"
+    path = directory / "own.sock"
     words = python_module("quorate.resource_host", "--name", "own", "--socket", str(path))
     host = subprocess.Popen([*words, "--lease", "-", "--holdings", "-"])
     try:
@@ -150,8 +150,8 @@ def inside() -> None:
     guard = AddressGuard()
     guard.install()
     guard.renew(600_000)
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder) / "bench.sock"
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory) / "bench.sock"
         words = [*python_module("quorate.resource_host", "--name", "bench", "--socket", str(path))]
         words += ["--lease", "-", "--holdings", "-", "--guard", "quorate"]
         start_s = time.perf_counter()
@@ -175,7 +175,7 @@ def inside() -> None:
             note = f"{resident_mb:.1f} MB resident"
             report("proportional memory of a resource host", proportional_mb, "MB", 30, note=note)
             report("proportional memory of its process helper", helper_mb, "MB", 10)
-            another_host(Path(folder))
+            another_host(Path(directory))
         finally:
             host.kill()
             host.wait()

@@ -22,7 +22,7 @@ from quorate.adapters.process.proc import stat_fields
 from quorate.core.authority.timings import PROFILES
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
 
 LAB = "idle"
@@ -89,9 +89,9 @@ def main() -> None:
     parser.add_argument("--groups", type=int, default=sized(500, 3))
     options = parser.parse_args()
     prefer_own_programs()
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     try:
         scenario = Scenario(Lab.make(LAB, 3, options.profile, namespaces=True), lambda _: None)
         scenario.bring_up()
@@ -122,7 +122,7 @@ def main() -> None:
             name = f"{node} ({what}) [{profile}]: additional processor time with {options.groups} online groups"
             report(name, more, "% of a core", GROUPS_PERCENT)
     finally:
-        clear(folder)
+        clear(directory)
 
 
 if __name__ == "__main__":

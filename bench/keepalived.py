@@ -18,7 +18,7 @@ from figures import report_runs, sized
 from other_clusters import NODES, machines, outage_ms, require, run, start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
+from quorate.lab.plan import CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, PORT, WEB_SERVER, Scenario, group_processes
 from quorate.runtime.shell_scripts import read_script, shell_command
 
@@ -81,7 +81,7 @@ def main() -> None:
     require("keepalived", ("keepalived",), "keepalived")
     with machines(LAB) as scenario:
         lab = scenario.lab
-        (lab.folder / SHARED_FOLDER / "settings").write_text(SETTINGS)
+        (lab.directory / SHARED_DIRECTORY / "settings").write_text(SETTINGS)
         for node in NODES:
             boot(lab, node)
         faults: dict[str, Callable[[str], object]] = {

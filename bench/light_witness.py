@@ -15,7 +15,7 @@ import time
 from figures import exit_status, report, report_runs, sized
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import LabError, default_folder
+from quorate.lab.plan import LabError, default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
 from server_start import server_start_ms
@@ -37,9 +37,9 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
 
     The web server's own start is subtracted.
     """
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, 2, profile, namespaces=True, quorum="share"), lambda _: None)
     found: list[float] = []
     both = 0
@@ -67,7 +67,7 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
             scenario.lab.power_on(victim, program=PROGRAM)
             scenario.until("either may go on alone", lambda: settled(scenario), 60.0)
     finally:
-        clear(folder)
+        clear(directory)
     return found, both
 
 

@@ -19,7 +19,7 @@ from figures import exit_status, report, sized
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.cluster_start import wait_for_processors
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.runtime.clock import boot_time_s
 
@@ -68,16 +68,16 @@ def main() -> None:
     parser.add_argument("--profile", default="fast")
     parser.add_argument("--runs", type=int, default=sized(5, 2))
     chosen = parser.parse_args()
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         scenario.allow_repeated_failures()
         measure(scenario, chosen.groups, chosen.profile, chosen.runs)
     finally:
-        clear(folder)
+        clear(directory)
 
 
 def measure(scenario: Scenario, groups: int, profile: str, runs: int) -> None:
@@ -113,7 +113,7 @@ def take_over(scenario: Scenario, lost: int) -> tuple[float, float, float]:
     scenario.lab.power_off(2)
     scenario.until("all are online again", lambda: len(online(scenario, off_s)) >= lost, LIMIT_S)
     taken_over_s = max(online(scenario, off_s).values()) - off_s
-    entries = failover_phases.read(scenario.lab.folder, off_s)
+    entries = failover_phases.read(scenario.lab.directory, off_s)
     ends = {"declaration", "takeover"}
     declaration_s = next(e.at_s for e in entries if e.event == "authority" and e.fields.get("branch") in ends)
     assigned = [e.at_s for e in entries if e.event == "assignment" and e.fields.get("cause") == "node_lost"]
@@ -145,7 +145,7 @@ def run(scenario: Scenario, program: str, groups: int) -> None:
 
 def online(scenario: Scenario, since_s: float) -> dict[object, float]:
     """Return for each group when it first came online after `since_s`. All times are boot times in seconds."""
-    entries = reversed(failover_phases.read(scenario.lab.folder, since_s))
+    entries = reversed(failover_phases.read(scenario.lab.directory, since_s))
     return {e.fields.get("group"): e.at_s for e in entries if e.event == "group online"}
 
 

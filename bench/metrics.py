@@ -30,11 +30,11 @@ ANSWERS, INTERVAL_S = sized(20, 2), 15.0
 ANSWER_MS, PERCENT = 200, 1.0
 
 
-def ask(folder: Path, port: str) -> None:
+def ask(directory: Path, port: str) -> None:
     """Ask for the metrics several times. Print the size of an answer, and its median time in seconds."""
-    context = ssl.create_default_context(cafile=str(folder / "node-ca.pem"))
+    context = ssl.create_default_context(cafile=str(directory / "node-ca.pem"))
     context.check_hostname = False
-    context.load_cert_chain(folder / "client.pem", folder / "client.key")
+    context.load_cert_chain(directory / "client.pem", directory / "client.key")
     times, size = [], 0
     with httpx2.Client(verify=context, trust_env=False) as http:
         for _ in range(ANSWERS + 1):
@@ -47,21 +47,21 @@ def ask(folder: Path, port: str) -> None:
     print(size, sorted(times[1:])[ANSWERS // 2])  # the first answer loads the code
 
 
-async def measure(folder: Path) -> tuple[int, float, float]:
+async def measure(directory: Path) -> tuple[int, float, float]:
     """Return the size of an answer, its median time, and the mean processor time of the service, in seconds."""
-    async with faces_world(folder, NODES) as world:
+    async with faces_world(directory, NODES) as world:
         await fill(world)
         world.path_states = tuple(
             PathState(node, network, heard=True, silent_ms=9, round_trip_us=300, expected=64, missing=0)
             for node in range(2, NODES + 1)
             for network in ("a", "b")
         )
-        await issue_client_certificate(world, folder / "prometheus", "prometheus", "viewer")
+        await issue_client_certificate(world, directory / "prometheus", "prometheus", "viewer")
         server = ApiServer()
-        assert not await server.start(world, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(folder).pki))
+        assert not await server.start(world, None, [("127.0.0.1", 0)], TlsPaths.in_directory(FilePaths(directory).pki))
         gc.freeze()  # as the service does
         began_s = time.process_time()
-        words = (sys.executable, __file__, str(folder / "prometheus"), str(server.ports[0]))
+        words = (sys.executable, __file__, str(directory / "prometheus"), str(server.ports[0]))
         client = await asyncio.create_subprocess_exec(*words, stdout=subprocess.PIPE)
         printed, _ = await client.communicate()
         used_s = time.process_time() - began_s
@@ -72,8 +72,8 @@ async def measure(folder: Path) -> tuple[int, float, float]:
 
 def main() -> None:
     """Print both figures."""
-    with tempfile.TemporaryDirectory() as folder:
-        size, median_s, used_s = asyncio.run(measure(Path(folder)))
+    with tempfile.TemporaryDirectory() as directory:
+        size, median_s, used_s = asyncio.run(measure(Path(directory)))
     what = f"metrics of {NODES} nodes and {GROUPS} groups"
     report(f"{what}, one answer", 1000 * median_s, "ms", ANSWER_MS, note=f"{size / 1000:.0f} kB")
     report(f"{what}, one answer in {INTERVAL_S:.0f} s", 100 * used_s / INTERVAL_S, "% of a core", PERCENT)

@@ -20,7 +20,7 @@ from real_nodes import store_prober
 from figures import exit_status, report_runs, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
@@ -57,15 +57,15 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=sized(6, 1))
     options = parser.parse_args()
     prefer_own_programs()
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     try:
         scenario = Scenario(Lab.make(LAB, 3, options.profile, namespaces=True), lambda _: None)
         scenario.bring_up()
         found = []
         for run in range(options.runs):
-            found.append(gap_ms(scenario.lab, f"node{1 + run % 3}", "ab"[run % 2], folder / "writes"))
+            found.append(gap_ms(scenario.lab, f"node{1 + run % 3}", "ab"[run % 2], directory / "writes"))
             print(
                 f"  run {run + 1}: network {'ab'[run % 2]} cut, writer on node{1 + run % 3}: {found[-1]:.0f} ms",
                 flush=True,
@@ -76,7 +76,7 @@ def main() -> None:
             f"next write to the database after the loss of one network [{options.profile}]", found, "ms", limit_ms
         )
     finally:
-        clear(folder)
+        clear(directory)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ from typing import Final
 from figures import LEFT_OUT
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import TARGET, Scenario
 
@@ -34,12 +34,12 @@ def machines(name: str) -> Iterator[Scenario]:
     """Make a lab with three nodes on which Quorate does not run. Remove the lab at the end, also after a signal."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
-    folder = default_folder(name)
-    clear(folder)
+    directory = default_directory(name)
+    clear(directory)
     try:
         yield Scenario(Lab.make(name, len(NODES), "default", namespaces=True), lambda _: None)
     finally:
-        clear(folder)
+        clear(directory)
 
 
 def run(lab: Lab, machine: str, *words: str, limit_s: float = LIMIT_S) -> str:
@@ -52,7 +52,7 @@ def run(lab: Lab, machine: str, *words: str, limit_s: float = LIMIT_S) -> str:
 
 def start(lab: Lab, machine: str, *words: str) -> None:
     """Start a program on a machine. Its output goes to the file `output` in the folder of the machine."""
-    backends.start(lab.backend, lab.machine(machine), words, lab.folder / machine / "output")
+    backends.start(lab.backend, lab.machine(machine), words, lab.directory / machine / "output")
 
 
 def pause_at_random(interval_s: float) -> None:

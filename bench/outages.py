@@ -19,7 +19,7 @@ from statistics import median
 from figures import exit_status, report, report_runs, sized
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.node.sentinel.processes import STEADY_S
@@ -37,9 +37,9 @@ class Bench:
     """One lab for all measurements."""
 
     def __init__(self, profile: str, runs: int) -> None:
-        folder = default_folder(LAB)
-        if folder.exists():
-            clear(folder)
+        directory = default_directory(LAB)
+        if directory.exists():
+            clear(directory)
         self.runs = runs
         self.profile = profile
         self.both = 0
@@ -210,7 +210,7 @@ def main() -> None:
             bench.say("loss of one of two networks", bench.one_network(), 0, beyond_start=False)
         report(f"two nodes active at the same time [{options.profile}]", bench.both, "cases", 0)
     finally:
-        clear(default_folder(LAB))
+        clear(default_directory(LAB))
 
 
 if __name__ == "__main__":

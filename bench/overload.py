@@ -33,7 +33,7 @@ from quorate.core.authority.timings import PROFILES
 from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.node.config.paths import FilePaths
@@ -86,9 +86,9 @@ class LeaseWatch:
 
 def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
     """Start a cluster, load the machine, switch the owner off, and print the figures."""
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     lease_s = PROFILES[profile].lease_s
     what = f"{nodes} nodes" if nodes > 1 else "one node alone"
     scenario = Scenario(Lab.make(LAB, nodes, profile, namespaces=True), lambda _: None)
@@ -98,7 +98,7 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
         scenario.make_group(f"node{min(nodes, 2)}", failback=False)
         owner = scenario.owner().name
         time.sleep(2.0)
-        logs = NodeLogs(folder)
+        logs = NodeLogs(directory)
         with contextlib.ExitStack() as stack:
             with first_in_line():
                 stack.enter_context(probing(scenario.lab, TARGET, scenario.record_path))
@@ -117,7 +117,7 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
         probes = outages.read(scenario.record_path)
         result = [o for o in outages.outages(probes) if o.end_ms is None or o.end_ms >= began_s * 1000]
         takeover = max((o.length_ms for o in result if o.begin_ms <= began_s * 1000 + 1000), default=0.0)
-        phases = failover_phases.phases(failover_phases.read(folder, began_s), "web", began_s)
+        phases = failover_phases.phases(failover_phases.read(directory, began_s), "web", began_s)
         for line in before + after:
             print(f"  {line}")
         name = f"{what} [{profile}], {loops} busy loops"
@@ -130,7 +130,7 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
         note = phases.sentence() if phases else ""
         report(f"{name}: {word}", takeover, "ms", chance=CHANCE_OF_WORST, note=note)
     finally:
-        clear(folder)
+        clear(directory)
 
 
 def main() -> None:

@@ -34,7 +34,7 @@ import writes
 from figures import report, report_runs, sized
 from other_clusters import LIMIT_S, NODES, first_answer_ms, machines, outage_ms, require, run, start
 from quorate.lab import backends
-from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_FOLDER, SHARED_POINT
+from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_DIRECTORY, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, GROUP, PORT, WEB_SERVER, Scenario
 from quorate.runtime.shell_scripts import read_script, shell_command
 from server_start import server_start_ms
@@ -104,7 +104,7 @@ class Pacemaker:
 
     def __init__(self, scenario: Scenario, token: str) -> None:
         self._scenario, self._lab = scenario, scenario.lab
-        self._shared = self._lab.folder / SHARED_FOLDER
+        self._shared = self._lab.directory / SHARED_DIRECTORY
         nodes = ""
         for machine in self._lab.plan.node_machines:
             links = [f"ring{n}_addr: {network.address(machine.host)}" for n, network in enumerate(CLUSTER_NETWORKS)]

@@ -18,7 +18,7 @@ from servers.postgresql_programs import PROGRAMS
 
 from figures import sized
 from other_clusters import LIMIT_S, NODES, machines, pause_at_random, require, run, start
-from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
+from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT
 from quorate.lab.scenario import Scenario
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -47,7 +47,9 @@ class Patroni(Database):
         urls = (f"--listen-client-urls=http://{etcd}", f"--advertise-client-urls=http://{etcd}")
         start(lab, CLIENT, "etcd", "--data-dir=/var/lib/quorate/etcd", *urls)
         for node in NODES:
-            (lab.folder / SHARED_FOLDER / f"{node}.yml").write_text(json.dumps(self._settings(node, hosts[node], etcd)))
+            (lab.directory / SHARED_DIRECTORY / f"{node}.yml").write_text(
+                json.dumps(self._settings(node, hosts[node], etcd))
+            )
         # A replica that starts before the primary is ready waits for a whole round of Patroni's loop.
         start(lab, NODES[0], *shell_command(BOOT))
         scenario.until("Patroni has a primary", lambda: bool(self._members("Leader")), LIMIT_S)

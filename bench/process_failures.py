@@ -37,7 +37,7 @@ from figures import exit_status, report, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import LabError, default_folder
+from quorate.lab.plan import LabError, default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
@@ -108,9 +108,9 @@ class Soak:
     """One lab in which all tests run one after the other."""
 
     def __init__(self, profile: str, *, two: bool) -> None:
-        self.folder = default_folder(LAB)
-        if self.folder.exists():
-            clear(self.folder)
+        self.directory = default_directory(LAB)
+        if self.directory.exists():
+            clear(self.directory)
         made = Lab.make(LAB, 2 if two else 3, profile, namespaces=True, quorum="directory" if two else "")
         self.scenario = Scenario(made, lambda _: None)
         self.lab = self.scenario.lab
@@ -224,7 +224,7 @@ def main() -> int:
     if options.count:
         wanted = wanted[:: max(1, len(wanted) // options.count)][: options.count]
     rows: list[Row] = []
-    folder: Path = default_folder(LAB)
+    directory: Path = default_directory(LAB)
     try:
         soak = Soak(options.profile, two=options.two_nodes)
         for number, (kind, hurt) in enumerate(wanted, 1):
@@ -237,7 +237,7 @@ def main() -> int:
     finally:
         print(f"\n{HEADING}\n" + "\n".join(row.line() for row in rows), flush=True)
         if not options.keep:
-            clear(folder)
+            clear(directory)
     broken, size = sum(bool(row.broken) for row in rows), f"{2 if options.two_nodes else 3} nodes"
     print()
     note = f"{len(rows) - broken} passed"

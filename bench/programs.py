@@ -24,7 +24,7 @@ from pathlib import Path
 
 from figures import exit_status, report, sized
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.own_programs import python_module
@@ -101,15 +101,15 @@ def main() -> None:
     parser.add_argument("--programs", type=int, default=sized(500, 3))
     parser.add_argument("--profile", default="fast")
     chosen = parser.parse_args()
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         measure(scenario.lab, chosen.programs)
     finally:
-        clear(folder)
+        clear(directory)
 
 
 def measure(lab: Lab, programs: int) -> None:
@@ -133,8 +133,8 @@ def measure(lab: Lab, programs: int) -> None:
 
 def processor_percent() -> float:
     """Let a resource host run programs for some time. Return the processor time that this takes, in % of one core."""
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder, "host.sock")
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory, "host.sock")
         words = python_module("quorate.resource_host", "--name", "bench", "--socket", str(path))
         host = subprocess.Popen((*words, "--lease", "-", "--holdings", "-"))
         try:

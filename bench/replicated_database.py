@@ -28,7 +28,7 @@ from figures import exit_status, report, report_runs, sized
 from other_clusters import start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT, default_folder
+from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT, default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
@@ -61,7 +61,7 @@ class Database(ABC):
     def __init__(self, scenario: Scenario, profile: str, runs: int, hosts: str) -> None:
         """`hosts` has the addresses that the clients try, with commas between them."""
         self._scenario, self._profile, self._runs, self._hosts = scenario, profile, runs, hosts
-        self._record = scenario.lab.folder / "commits"
+        self._record = scenario.lab.directory / "commits"
 
     def measure(self, wanted: Sequence[str], targets: Mapping[str, float]) -> None:
         """Report how long no commit is acknowledged after each wanted fault, and how many commits were lost."""
@@ -158,9 +158,9 @@ class Quorate(Database):
     """A cluster of three nodes with one replicated database."""
 
     def __init__(self, profile: str, runs: int) -> None:
-        folder = default_folder(LAB)
-        if folder.exists():
-            clear(folder)
+        directory = default_directory(LAB)
+        if directory.exists():
+            clear(directory)
         super().__init__(Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None), profile, runs, ADDRESS)
         self._scenario.bring_up()
         self._scenario.allow_repeated_failures()
@@ -186,7 +186,7 @@ class Quorate(Database):
     def measure_pgbouncer(self) -> None:
         """Report how long a move interrupts the clients of PgBouncer."""
         lab = self._scenario.lab
-        (lab.folder / SHARED_FOLDER / "pgbouncer.ini").write_text(PGBOUNCER)
+        (lab.directory / SHARED_DIRECTORY / "pgbouncer.ini").write_text(PGBOUNCER)
         start(lab, CLIENT, "pgbouncer", "--user", "postgres", f"{SHARED_POINT}/pgbouncer.ini")
         pauses_ms = [self._pause_ms(self.move, "127.0.0.1") for _ in range(self._runs)]
         report_runs(f"planned move behind PgBouncer [{self._profile}]", pauses_ms, "ms", POOLED_MOVE_MS)
@@ -249,7 +249,7 @@ def main() -> None:
             print("PgBouncer is not installed; install it with `sudo apt-get install pgbouncer`.")
         database.measure(wanted, {"move": MOVE_MS, "crash": CRASH_MS, "power": power_ms, "reader": power_ms, "lost": 0})
     finally:
-        clear(default_folder(LAB))
+        clear(default_directory(LAB))
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from typing import Final
 from figures import exit_status, report_runs, sized
 from quorate.lab import backends, failover_phases, outages
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.lab.shared_disks import SharedDisks, path
@@ -30,7 +30,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 LAB: Final = "bench-shares"
 GROUP: Final = "files"
 ADDRESS: Final = "10.77.9.105"
-FOLDER: Final = "/run/files/public"
+DIRECTORY: Final = "/run/files/public"
 TARGET_MS: Final = 1000
 THRESHOLD_MS: Final = 300.0
 """Shorter gaps between two confirmed writes do not count. The client waits for the disk."""
@@ -78,10 +78,10 @@ def set_up(scenario: Scenario, grace_s: int) -> None:
     disks = SharedDisks(scenario.lab, (GROUP,))
     for number in (1, 2):
         disks.attach(number)
-    run(scenario, 1, *shell_command(PREPARE, path(GROUP), FOLDER))
+    run(scenario, 1, *shell_command(PREPARE, path(GROUP), DIRECTORY))
     types = {
         "disk": ("File System", f"device={path(GROUP)}", "mount_point=/run/files"),
-        "share": ("NFS Share", f"folder={FOLDER}", "clients=10.77.9.0/24", f"grace_s={grace_s}"),
+        "share": ("NFS Share", f"folder={DIRECTORY}", "clients=10.77.9.0/24", f"grace_s={grace_s}"),
         "address": ("IP Address", f"address={ADDRESS}", "prefix_length=24"),
     }
     scenario.cli(1, "group", "create", GROUP)
@@ -104,7 +104,7 @@ def run(scenario: Scenario, machine: str | int, *words: str) -> str:
 def move(scenario: Scenario, record: Path) -> Move:
     """Move the group to the other node while the client writes."""
     record.unlink(missing_ok=True)
-    options = ("--file", f"{FOLDER}/written")
+    options = ("--file", f"{DIRECTORY}/written")
     with probing(scenario.lab, f"{ADDRESS}:2049", record, options, "quorate.lab.probes.nfs_prober"):
         scenario.until("the client writes", lambda: sum(probe.ok for probe in outages.read(record)) > 10)
         began_s = boot_time_s()
@@ -114,7 +114,7 @@ def move(scenario: Scenario, record: Path) -> Move:
     outage = max(outages.outages(probes, THRESHOLD_MS), key=lambda found: found.length_ms)
     assert outage.end_ms is not None
     refused = [probe.sent_ms for probe in probes if probe.result == "grace"]
-    phases = failover_phases.phases(failover_phases.read(scenario.lab.folder, began_s), GROUP, began_s)
+    phases = failover_phases.phases(failover_phases.read(scenario.lab.directory, began_s), GROUP, began_s)
     assert phases is not None
     return Move(outage.length_ms, outage.end_ms - refused[0] if refused else 0.0, phases.stop_ms, phases.start_ms)
 
@@ -133,17 +133,17 @@ def main() -> None:
     parser.add_argument("--grace-s", type=int, default=5)
     options = parser.parse_args()
     prefer_own_programs()
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, 2, options.profile, namespaces=True, quorum="directory"), lambda _: None)
     try:
         set_up(scenario, options.grace_s)
         owner = str(scenario.ask("group", "show", GROUP)["owner"])
         server_ms = float(run(scenario, owner, sys.executable, "-c", SERVER_START))
-        moves = [move(scenario, folder / "client.jsonl") for _ in range(options.runs)]
+        moves = [move(scenario, directory / "client.jsonl") for _ in range(options.runs)]
     finally:
-        clear(folder)
+        clear(directory)
     print(f"start of the server alone: {server_ms:.0f} ms")
     name = f"move of a share, grace_s={options.grace_s} [{options.profile}]"
     report_runs(f"{name}: interruption of a client that opens its file again", [one.interrupted for one in moves], "ms")

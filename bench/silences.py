@@ -20,9 +20,9 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, until
 import many_groups
 from figures import exit_status, report, sized
 from other_clusters import LIMIT_S, NODES, first_answer_ms
-from quorate.files.control_groups import folder_of_process, is_frozen
+from quorate.files.control_groups import cgroup_directory_of, is_frozen
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
 
@@ -33,7 +33,7 @@ LONG_LEASE_S, STALL_S = sized((35, 30), (6, 2))
 @contextlib.contextmanager
 def new_cluster(profile: str, *, systemd: bool = False) -> Iterator[Cluster]:
     """Run three nodes, and a web server on one of them."""
-    clear(default_folder(LAB))
+    clear(default_directory(LAB))
     try:
         scenario = Scenario(Lab.make(LAB, len(NODES), profile, namespaces=True, systemd=systemd), lambda _: None)
         scenario.bring_up()
@@ -41,7 +41,7 @@ def new_cluster(profile: str, *, systemd: bool = False) -> Iterator[Cluster]:
         scenario.make_group()
         yield Cluster(scenario)
     finally:
-        clear(default_folder(LAB))
+        clear(default_directory(LAB))
 
 
 def silence(cluster: Cluster, length_s: float) -> None:
@@ -64,10 +64,10 @@ def many_programs(cluster: Cluster, count: int) -> None:
     many_groups.start(cluster.scenario, count)
     time.sleep(3.0)
     programs = [pid for pid in processes(cluster, "node1", "86400") if can_run(pid)]
-    own = folder_of_process(programs[0])
+    own = cgroup_directory_of(programs[0])
     assert own is not None
     assert len(programs) >= count
-    group = next(folder for folder in (own, *own.parents) if folder.name == "resources")
+    group = next(directory for directory in (own, *own.parents) if directory.name == "resources")
     cluster.lab.silence()
     while not is_frozen(group):
         time.sleep(0.001)

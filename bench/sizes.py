@@ -27,7 +27,7 @@ from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.cluster_start import wait_for_processors
-from quorate.lab.plan import MAX_NODES, default_folder
+from quorate.lab.plan import MAX_NODES, default_directory
 from quorate.lab.scenario import GROUP, PROGRAM, Scenario, prefer_own_programs
 
 LAB = "sizes"
@@ -54,7 +54,7 @@ def until_whole(scenario: Scenario) -> dict[str, Any]:
 @contextlib.contextmanager
 def cluster_of(nodes: int, profile: str) -> Iterator[Scenario]:
     """Run a cluster with one group."""
-    clear(default_folder(LAB))
+    clear(default_directory(LAB))
     try:
         scenario = Scenario(Lab.make(LAB, nodes, profile, namespaces=True), lambda _: None)
         scenario.bring_up()
@@ -66,7 +66,7 @@ def cluster_of(nodes: int, profile: str) -> Iterator[Scenario]:
         until_whole(scenario)
         yield scenario
     finally:
-        clear(default_folder(LAB))
+        clear(default_directory(LAB))
 
 
 def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
@@ -76,7 +76,7 @@ def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
     owner = (lab.plan.node_machines[-1].name, voter, status["coordinator"])[turn % 3]
     if scenario.owner().name != owner:
         scenario.cli(1, "group", "move", GROUP, "--to", owner, "--wait")
-    logs = NodeLogs(lab.folder)
+    logs = NodeLogs(lab.directory)
     lost_ms = outage_ms(scenario, lambda: lab.power_off(owner))
     time.sleep(CALMING_S)
     stops = logs.stops()
@@ -99,7 +99,7 @@ def idle_percent(scenario: Scenario, node: str, seconds: float) -> float:
     try:
         return idle.processor_percent(pids, seconds)
     except OSError as gone:
-        log = (scenario.lab.folder / node / "node.log").read_text(errors="replace").splitlines()
+        log = (scenario.lab.directory / node / "node.log").read_text(errors="replace").splitlines()
         lines = [line for line in log if " over network " not in line][-8:]
         sys.exit("\n".join((*lines, f"a process of the idle {node} has ended ({gone}); it had {roles}")))
 

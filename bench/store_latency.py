@@ -92,9 +92,12 @@ def _target(what: str, targets: bool) -> float | None:
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as folder, running_members(Path(folder), ["a"], durable=True) as members:
+    with tempfile.TemporaryDirectory() as directory, running_members(Path(directory), ["a"], durable=True) as members:
         asyncio.run(measure(members, "a", "one member", targets=True))
-    with tempfile.TemporaryDirectory() as folder, running_members(Path(folder), ["a", "b", "c"], durable=True) as three:
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        running_members(Path(directory), ["a", "b", "c"], durable=True) as three,
+    ):
         leader = three.leader()
         follower = next(name for name in three.names if name != leader)
         asyncio.run(measure(three, leader, "three members, own is leader", targets=False))

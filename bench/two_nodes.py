@@ -27,7 +27,7 @@ from figures import exit_status, report, report_runs, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.model.base import replace
@@ -43,9 +43,9 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
 
     The web server's own start is subtracted.
     """
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, 2, profile, namespaces=True, quorum="directory"), lambda _: None)
     found: list[float] = []
     both = 0
@@ -71,7 +71,7 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
             scenario.until("all three vote", lambda: scenario.all_vote(3), 60.0)
             time.sleep(1.5)
     finally:
-        clear(folder)
+        clear(directory)
     return found, both
 
 

@@ -26,7 +26,7 @@ from figures import CHANCE_OF_WORST, exit_status, report, sized
 from overload import LeaseWatch, first_in_line
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import TARGET, Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
@@ -48,8 +48,8 @@ def main() -> None:
     parser.add_argument("--ordinary", action="store_true")
     given = parser.parse_args()
     prefer_own_programs()
-    folder = default_folder(LAB)
-    clear(folder)
+    directory = default_directory(LAB)
+    clear(directory)
     scenario = Scenario(Lab.make(LAB, NODES, given.profile, namespaces=True), lambda _: None)
     times: list[float] = []
     try:
@@ -57,7 +57,7 @@ def main() -> None:
         scenario.make_group()
         if not given.ordinary:
             os.sched_setscheduler(scenario.server_pid(scenario.owner()), os.SCHED_RR, os.sched_param(1))
-        logs, leases = NodeLogs(folder), LeaseWatch(scenario.lab)
+        logs, leases = NodeLogs(directory), LeaseWatch(scenario.lab)
         with contextlib.ExitStack() as stack:
             with first_in_line():
                 stack.enter_context(probing(scenario.lab, TARGET, scenario.record_path))
@@ -72,7 +72,7 @@ def main() -> None:
                 times.append(time.monotonic() - began_s)
         stops, probes = logs.stops(), outages.read(scenario.record_path)
     finally:
-        clear(folder)
+        clear(directory)
     before_ms = outages.longest_ms(outages.between(probes, 0.0, upgrades_begin_ms))
     interruption_ms = outages.longest_ms(outages.between(probes, upgrades_begin_ms, math.inf))
     for line in stops:

@@ -9,7 +9,7 @@ import time
 from figures import exit_status, report
 from quorate.core.validation.report import make_report
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.node.config.settings import Settings
 from quorate.node.validation.asking import measure_machines
 from quorate.node.validation.conversation import run_command
@@ -22,8 +22,8 @@ MACHINES = 3
 
 def main() -> None:
     """Print how long the validation takes."""
-    folder = default_folder(LAB)
-    clear(folder)
+    directory = default_directory(LAB)
+    clear(directory)
     try:
         lab = Lab.make(LAB, MACHINES, "fast", namespaces=True)
         answer = python_module("quorate", "validate", "--answer")
@@ -34,7 +34,7 @@ def main() -> None:
         found = make_report(asyncio.run(measure_machines(openings, Settings(), print)), "now")
         taken_s = time.perf_counter() - began_s
     finally:
-        clear(folder)
+        clear(directory)
     assert all(machine.status > 0 for machine in found.machines), "every machine answers"
     assert len(found.machines) == MACHINES
     assert found.paths

@@ -28,7 +28,7 @@ from figures import exit_status, report, sized
 from quorate.client import open_cluster
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.node.config.identity import load_identity, load_replica
 from quorate.node.config.paths import FilePaths
@@ -117,9 +117,9 @@ def main() -> None:
     parser.add_argument("--writes", type=int, default=sized(400, 5))
     options = parser.parse_args()
     prefer_own_programs()
-    folder = default_folder(LAB)
-    if folder.exists():
-        clear(folder)
+    directory = default_directory(LAB)
+    if directory.exists():
+        clear(directory)
     scenario = Scenario(Lab.make(LAB, 3, options.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
@@ -129,7 +129,7 @@ def main() -> None:
         done = backends.run(lab.backend, lab.machine(1), words, limit_s=LIMIT_S, capture=True)
         assert done.returncode == 0, done.stderr
     finally:
-        clear(folder)
+        clear(directory)
     change_ms, raw_ms, client_ms, size = json.loads(done.stdout)
     name = f"a change over one connection [{options.profile}]"
     report(f"{name}, median", change_ms, "ms", note=f"{size} bytes")

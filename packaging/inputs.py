@@ -104,18 +104,18 @@ def debian_file(locked: dict[str, str]) -> Path:
 def etcd_files() -> Path:
     """Return the folder with the files of the locked package of etcd."""
     package = debian_file(lock()["etcd"])
-    folder = package.with_suffix("")
-    if not folder.exists():
-        run("dpkg-deb", "--extract", package, new := folder.with_name(f"{folder.name}.{os.getpid()}"))
-        new.rename(folder)
-    return folder
+    directory = package.with_suffix("")
+    if not directory.exists():
+        run("dpkg-deb", "--extract", package, new := directory.with_name(f"{directory.name}.{os.getpid()}"))
+        new.rename(directory)
+    return directory
 
 
 def copyright_of(module: dict[str, str]) -> bytes:
     """Return the licences of a module of Go that etcd contains."""
-    with tempfile.TemporaryDirectory() as folder:
-        run("dpkg-deb", "--extract", debian_file(module), folder)
-        return next(Path(folder).glob("usr/share/doc/*/copyright")).read_bytes()
+    with tempfile.TemporaryDirectory() as directory:
+        run("dpkg-deb", "--extract", debian_file(module), directory)
+        return next(Path(directory).glob("usr/share/doc/*/copyright")).read_bytes()
 
 
 def _conda_forge(*words: str | Path) -> str:

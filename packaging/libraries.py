@@ -14,7 +14,7 @@ from importlib import metadata
 from pathlib import Path
 
 
-def copy_libraries(requirements: str, folder: Path) -> None:
+def copy_libraries(requirements: str, directory: Path) -> None:
     """Copy each library that `requirements` names with its version. End the program if one does not fit."""
     for name, version in re.findall(r"^([\w.-]+)==(\S+)", requirements, re.MULTILINE):
         library = metadata.distribution(name)
@@ -27,7 +27,7 @@ def copy_libraries(requirements: str, folder: Path) -> None:
             found = base64.urlsafe_b64encode(hashlib.new(file.hash.mode, content).digest()).decode().rstrip("=")
             if found != file.hash.value:
                 sys.exit(f"{file.locate()} was changed after its installation; delete .venv and run scripts/setup")
-            target = folder / file
+            target = directory / file
             target.parent.mkdir(parents=True, exist_ok=True)
             target.write_bytes(content)
 

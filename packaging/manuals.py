@@ -74,7 +74,7 @@ def page(context: click.Context, version: str) -> str:
 
 
 if __name__ == "__main__":
-    folder = Path(sys.argv[1])
-    folder.mkdir(parents=True)
+    directory = Path(sys.argv[1])
+    directory.mkdir(parents=True)
     for each in contexts(main, "quorate"):
-        (folder / f"{each.command_path.replace(' ', '-')}.1").write_text(page(each, sys.argv[2]))
+        (directory / f"{each.command_path.replace(' ', '-')}.1").write_text(page(each, sys.argv[2]))

@@ -24,7 +24,7 @@ VERSIONS: Final = ("15", "16", "17", "18")
 LIBRARIES: Final = ("bzip2", "libssh2", "libxml2-16", "zstd")
 """What Debian's newest pgBackRest needs besides the libraries of PostgreSQL."""
 LOCK: Final = inputs.HERE.parent / f"tests/locks/postgresql-{platform.machine()}.json"
-FOLDER: Final = Path("/opt/quorate-tests")
+DIRECTORY: Final = Path("/opt/quorate-tests")
 STARTER: Final = '#!/bin/sh\nLD_LIBRARY_PATH={0}/lib exec {0}/debian/usr/bin/pgbackrest "$@"\n'
 
 
@@ -34,9 +34,9 @@ def install(version: str) -> Path:
         sys.exit(f"{LOCK} is missing; run: .venv/bin/python packaging/postgresql.py renew")
     lock = json.loads(LOCK.read_text())
     content = json.dumps([lock[version], lock["pgbackrest"]]).encode()
-    prefix = FOLDER / f"postgresql-{version}-{hashlib.sha256(content).hexdigest()[:8]}"
-    FOLDER.mkdir(exist_ok=True)
-    with (FOLDER / "lock").open("w") as turn:
+    prefix = DIRECTORY / f"postgresql-{version}-{hashlib.sha256(content).hexdigest()[:8]}"
+    DIRECTORY.mkdir(exist_ok=True)
+    with (DIRECTORY / "lock").open("w") as turn:
         fcntl.flock(turn, fcntl.LOCK_EX)
         if not (last := prefix / "bin/pgbackrest").exists():
             shutil.rmtree(prefix, ignore_errors=True)

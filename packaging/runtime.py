@@ -59,60 +59,60 @@ def component(name: str, version: str, url: str = "", licence: str = "", digest:
     return {"type": "library", "name": name, "version": version, **{key: one for key, one in more.items() if one}}
 
 
-def copy_python(program: Path, library: Path, folder: Path) -> None:
+def copy_python(program: Path, library: Path, directory: Path) -> None:
     """Copy a Python and its standard library. It finds this library by its own place."""
-    (folder / "bin").mkdir(parents=True)
-    shutil.copy(program, folder / "bin/python")
-    shutil.copytree(library, folder / "lib" / library.name, ignore=shutil.ignore_patterns(*UNUSED))
-    for script in (folder / "lib").rglob("*.py"):
+    (directory / "bin").mkdir(parents=True)
+    shutil.copy(program, directory / "bin/python")
+    shutil.copytree(library, directory / "lib" / library.name, ignore=shutil.ignore_patterns(*UNUSED))
+    for script in (directory / "lib").rglob("*.py"):
         script.chmod(0o644)
 
 
-def add_conda(folder: Path, prefix: Path) -> list[Component]:
+def add_conda(directory: Path, prefix: Path) -> list[Component]:
     """Add Python and libpq of conda-forge, and only those libraries which they load."""
     records = inputs.conda_environment(prefix, FINAL, inputs.lock()["conda"])
     (library,) = (one for one in prefix.glob("lib/python3.*") if not one.is_symlink() and (one / "os.py").exists())
-    copy_python(prefix / "bin/python", library, folder)
-    shutil.copy(prefix / "lib/libpq.so.5", folder / "lib")
+    copy_python(prefix / "bin/python", library, directory)
+    shutil.copy(prefix / "lib/libpq.so.5", directory / "lib")
     used = {f"bin/{library.name}", "lib/libpq.so.5"}
-    programs = [folder / "bin/python", *(folder / "lib").rglob("*.so*")]
+    programs = [directory / "bin/python", *(directory / "lib").rglob("*.so*")]
     binutils = inputs.tool("binutils") / f"bin/{platform.machine()}-conda-linux-gnu"
     for program in programs:  # the list grows
         for name in re.findall(r"\(NEEDED\).*\[(.*)\]", run(f"{binutils}-readelf", "--dynamic", program)):
             # The machine's own libgcc is newer than these programs need, and the C library loads it, too.
             if f"lib/{name}" not in used and (prefix / "lib" / name).exists() and not name.startswith("libgcc_s"):
                 used.add(f"lib/{name}")
-                programs.append(Path(shutil.copy(prefix / "lib" / name, folder / "lib")))
+                programs.append(Path(shutil.copy(prefix / "lib" / name, directory / "lib")))
     run(f"{binutils}-strip", "--strip-unneeded", *programs)
     for program in programs[1:]:
         program.chmod(0o644)
     for link, target in LINKS.items():
-        (folder / link).parent.mkdir(exist_ok=True)
-        (folder / link).symlink_to(target)
-    return [_with_licence(folder, record) for record in records if used & {*record["files"]}]
+        (directory / link).parent.mkdir(exist_ok=True)
+        (directory / link).symlink_to(target)
+    return [_with_licence(directory, record) for record in records if used & {*record["files"]}]
 
 
-def _with_licence(folder: Path, record: dict[str, Any]) -> Component:
+def _with_licence(directory: Path, record: dict[str, Any]) -> Component:
     name, version = record["name"], record["version"]
-    shutil.copytree(Path(record["extracted_package_dir"]) / "info/licenses", folder / "licences" / name)
+    shutil.copytree(Path(record["extracted_package_dir"]) / "info/licenses", directory / "licences" / name)
     url = f"pkg:conda/{name}@{version}?build={record['build']}&channel=conda-forge&subdir={record['subdir']}"
     return component(name, version, url, record["license"], record["sha256"])
 
 
-def add_etcd(folder: Path, program: Path, *, is_local: bool) -> Component:
+def add_etcd(directory: Path, program: Path, *, is_local: bool) -> Component:
     """Add an etcd. End this program if nodes would refuse it, or could never go on to the next series."""
     version = parse_version(run(program, "--version"))
     least = LAST_STEPS[3, 5]
     if why := check_version(version) or (not is_local and numbers(version) < least and f"{version} is too old"):
         sys.exit(f"{program} cannot be used: {why}; the package needs etcd {dotted(least)} or later")
-    shutil.copy(program, folder / "bin/etcd")
+    shutil.copy(program, directory / "bin/etcd")
     digest = hashlib.sha256(program.read_bytes()).hexdigest()
     return component("etcd", version, f"pkg:golang/go.etcd.io/etcd/v3@v{version}", "Apache-2.0", digest)
 
 
-def add_licences_of_etcd(folder: Path) -> list[Component]:
+def add_licences_of_etcd(directory: Path) -> list[Component]:
     """Add the licences of Debian's etcd, and of the modules of Go that it contains."""
-    (licences := folder / "licences/etcd").mkdir()
+    (licences := directory / "licences/etcd").mkdir()
     shutil.copy(inputs.etcd_files() / "usr/share/doc/etcd-server/copyright", licences / "etcd")
     modules = inputs.lock()["modules_of_etcd"]
     for module in modules:
@@ -123,10 +123,10 @@ def add_licences_of_etcd(folder: Path) -> list[Component]:
     return [component(one["name"], one["version"], f"pkg:deb/debian/{one['name']}@{one['version']}") for one in modules]
 
 
-def add_libraries(folder: Path, *, is_local: bool) -> list[Component]:
+def add_libraries(directory: Path, *, is_local: bool) -> list[Component]:
     """Add the locked libraries. Those of a real package need at most glibc 2.34."""
     question = "import site, sys; print(site.getsitepackages()[-1], '%d.%d' % sys.version_info[:2])"
-    target, python = run(folder / "bin/python", "-IB", "-c", question).rsplit(maxsplit=1)
+    target, python = run(directory / "bin/python", "-IB", "-c", question).rsplit(maxsplit=1)
     if is_local:
         copy_libraries(REQUIREMENTS.read_text(), Path(target))
     else:
@@ -159,21 +159,24 @@ def main() -> None:
     parser.add_argument("--local", action="store_true")
     parser.add_argument("--etcd", type=Path)
     options = parser.parse_args()
-    folder, is_local = options.folder.resolve(), options.local
+    directory, is_local = options.folder.resolve(), options.local
     if is_local:
-        copy_python(Path(sys.executable).resolve(), Path(sysconfig.get_path("stdlib")), folder)
+        copy_python(Path(sys.executable).resolve(), Path(sysconfig.get_path("stdlib")), directory)
         found = [component("python", platform.python_version())]
     else:
-        with tempfile.TemporaryDirectory(dir=folder.parent) as work:
-            found = add_conda(folder, Path(work) / "conda")
+        with tempfile.TemporaryDirectory(dir=directory.parent) as work:
+            found = add_conda(directory, Path(work) / "conda")
     if options.etcd or is_local:
-        found.append(add_etcd(folder, options.etcd or find_binary(os.environ), is_local=is_local))
+        found.append(add_etcd(directory, options.etcd or find_binary(os.environ), is_local=is_local))
     else:
-        found += [add_etcd(folder, inputs.etcd_files() / "usr/bin/etcd", is_local=False), *add_licences_of_etcd(folder)]
-    found += add_libraries(folder, is_local=is_local)
+        found += [
+            add_etcd(directory, inputs.etcd_files() / "usr/bin/etcd", is_local=False),
+            *add_licences_of_etcd(directory),
+        ]
+    found += add_libraries(directory, is_local=is_local)
     about = {"component": {"type": "application", "name": "quorate", "version": "@VERSION@"}}
     listed = {"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1, "metadata": about, "components": found}
-    (folder / "components.json").write_text(json.dumps(listed, indent=1) + "\n")
+    (directory / "components.json").write_text(json.dumps(listed, indent=1) + "\n")
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ from quorate.model.backup.archive import BACKUP_FORMAT, BackupManifest
 from quorate.model.problems import Refused
 
 if TYPE_CHECKING:
-    from user_folders import Folders  # a subprocess below imports this module without the test helpers
+    from user_folders import Directories  # a subprocess below imports this module without the test helpers
 
 MANIFEST = BackupManifest(
     format=BACKUP_FORMAT, cluster_id="c", cluster_name="al/pha ä", generation=1, revision=7,
@@ -32,7 +32,7 @@ def refused(target: Path) -> tuple[str, str]:
     return problem.code, problem.what
 
 
-def test_backup_to_a_folder_gets_a_new_file_and_backup_to_a_file_replaces_it(tmp_path: Path) -> None:
+def test_backup_to_a_directory_gets_a_new_file_and_backup_to_a_file_replaces_it(tmp_path: Path) -> None:
     path = write_backup(tmp_path, MANIFEST, b"one")
     assert path == tmp_path / backup_name(MANIFEST)
     assert path.name == "quorate-al_pha_-20270115T080000Z-r1.7.tar"
@@ -46,8 +46,8 @@ def test_backup_to_a_folder_gets_a_new_file_and_backup_to_a_file_replaces_it(tmp
 @pytest.mark.conformance("DB-11")
 def test_backup_to_an_unusable_target_is_refused_and_changes_no_file(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("kept")
-    for folder in (tmp_path / "file", tmp_path / "nowhere"):
-        assert refused(folder / "x.tar") == ("backup_folder_missing", f"{folder} is not a directory (267)")
+    for directory in (tmp_path / "file", tmp_path / "nowhere"):
+        assert refused(directory / "x.tar") == ("backup_folder_missing", f"{directory} is not a directory (267)")
     os.mkfifo(tmp_path / "pipe")
     assert refused(tmp_path / "pipe")[0] == "backup_target_unfit"
     assert sorted(path.name for path in tmp_path.iterdir()) == ["file", "pipe"]
@@ -90,17 +90,17 @@ def test_former_backup_stays_if_the_disk_is_full_or_read_only(tmp_path: Path) ->
 
 
 @pytest.mark.root
-def test_backup_is_not_written_through_a_symlink_of_an_ordinary_user(folders: Folders) -> None:
-    way = folders.link_of_user(folders.users / "backups", folders.roots)
+def test_backup_is_not_written_through_a_symlink_of_an_ordinary_user(directories: Directories) -> None:
+    way = directories.link_of_user(directories.users / "backups", directories.roots)
     with pytest.raises(Refused, match="are not followed"):
         write_backup(way / "b.tar", MANIFEST, b"x")
-    assert not list(folders.roots.iterdir())
+    assert not list(directories.roots.iterdir())
 
 
 @pytest.mark.root
-def test_backup_is_not_read_through_a_symlink_of_an_ordinary_user(folders: Folders) -> None:
-    (folders.roots / "secret").write_text("secret")
-    way = folders.link_of_user(folders.users / "b.tar", folders.roots / "secret")
+def test_backup_is_not_read_through_a_symlink_of_an_ordinary_user(directories: Directories) -> None:
+    (directories.roots / "secret").write_text("secret")
+    way = directories.link_of_user(directories.users / "b.tar", directories.roots / "secret")
     with pytest.raises(Refused, match="are not followed"):
         read_backup(way)
 

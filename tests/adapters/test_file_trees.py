@@ -11,7 +11,7 @@ import zlib
 from pathlib import Path
 
 import pytest
-from user_folders import Folders
+from user_folders import Directories
 
 from quorate.adapters import file_trees
 from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, tree_metadata, write_tree
@@ -33,7 +33,7 @@ def make(root: Path) -> None:
     (root / "link").symlink_to("sub/b")
 
 
-def test_restored_folder_has_its_former_content_modes_and_links_and_nothing_else(tmp_path: Path) -> None:
+def test_restored_directory_has_its_previous_content_modes_and_links_and_nothing_else(tmp_path: Path) -> None:
     root = tmp_path / "tree"
     root.mkdir()
     make(root)
@@ -93,7 +93,7 @@ def test_tree_over_the_size_limit_and_damaged_saved_trees_are_refused(tmp_path: 
             unpack_tree(bad, "it")
 
 
-def test_folder_with_too_many_or_too_long_names_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_directory_with_too_many_or_too_long_names_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(file_trees, "MAX_CHECKPOINT_KIB", 8)
     for number in range(14):
         (tmp_path / str(number)).touch()
@@ -105,7 +105,7 @@ def test_folder_with_too_many_or_too_long_names_is_refused(tmp_path: Path, monke
             look(tmp_path)
 
 
-def test_folders_nested_too_deeply_are_neither_read_nor_removed(tmp_path: Path) -> None:
+def test_directories_nested_too_deeply_are_neither_read_nor_removed(tmp_path: Path) -> None:
     deep = tmp_path.joinpath("tree", *["x"] * (file_trees.MAX_DEPTH + 2))
     deep.mkdir(parents=True)
     for work in (tree_metadata, lambda root: write_tree(root, FileTree(entries=(ROOT,)))):
@@ -154,20 +154,20 @@ while True:
 
 
 @pytest.mark.root
-def test_user_who_swaps_a_folder_for_a_symlink_cannot_read_or_change_files_of_root(folders: Folders) -> None:
+def test_user_who_swaps_a_directory_for_a_symlink_cannot_read_or_change_files_of_root(directories: Directories) -> None:
     """Files of root are not saved from behind the link, and nothing is restored into a folder of root."""
-    (folders.roots / "secret").write_text("secret")
-    (folders.roots / "secret").chmod(0o600)
-    before = read_tree(folders.roots, MIB)
-    tree = folders.users / "tree"
-    owner = folders.users.stat()
+    (directories.roots / "secret").write_text("secret")
+    (directories.roots / "secret").chmod(0o600)
+    before = read_tree(directories.roots, MIB)
+    tree = directories.users / "tree"
+    owner = directories.users.stat()
     entries = [
         ROOT,
         replace(ROOT, path="sub"),
         *(FileEntry(path=f"sub/{number}", kind="file", mode=0o644) for number in range(4)),
     ]
     saved = FileTree(entries=tuple(replace(entry, user=owner.st_uid, group=owner.st_gid) for entry in entries))
-    words = [sys.executable, "-c", SWAPS, str(folders.users), str(folders.roots)]
+    words = [sys.executable, "-c", SWAPS, str(directories.users), str(directories.roots)]
     with subprocess.Popen(words, stdout=subprocess.PIPE) as swapping:
         assert swapping.stdout is not None
         swapping.stdout.readline()
@@ -179,7 +179,7 @@ def test_user_who_swaps_a_folder_for_a_symlink_cannot_read_or_change_files_of_ro
                     assert "secret" not in str(read_tree(tree, MIB))
         finally:
             swapping.kill()
-    assert read_tree(folders.roots, MIB) == before
+    assert read_tree(directories.roots, MIB) == before
 
 
 def test_tree_that_is_too_large_or_has_too_many_files_is_neither_saved_nor_restored() -> None:
@@ -236,10 +236,10 @@ print(found)
 
 
 @pytest.mark.root
-def test_owner_of_a_restored_folder_never_finds_a_link_of_root_in_it(folders: Folders) -> None:
+def test_owner_of_a_restored_directory_never_finds_a_link_of_root_in_it(directories: Directories) -> None:
     """Once he could take such a link away, and root then followed it."""
-    root, user = folders.users / "tree", folders.users.stat().st_uid
+    root, user = directories.users / "tree", directories.users.stat().st_uid
     root.mkdir()
-    folders.give(root)
+    directories.give(root)
     words = (sys.executable, "-c", WATCHED_RESTORE, str(root), str(user))
     assert subprocess.run(words, capture_output=True, text=True, check=True).stdout.strip() == "[]"

@@ -95,10 +95,10 @@ def test_credentials_file_of_another_owner_is_refused(path: Path) -> None:
     assert codes(path) == ["light_credentials_owner"]
 
 
-def test_folder_or_pipe_instead_of_a_credentials_file_is_reported(tmp_path: Path) -> None:
-    folder = tmp_path / "folder.toml"
-    folder.mkdir(mode=0o700)
-    assert codes(folder) == ["light_credentials_not_a_file"]
+def test_directory_or_pipe_instead_of_a_credentials_file_is_reported(tmp_path: Path) -> None:
+    directory = tmp_path / "folder.toml"
+    directory.mkdir(mode=0o700)
+    assert codes(directory) == ["light_credentials_not_a_file"]
     pipe = tmp_path / "pipe.toml"
     os.mkfifo(pipe, 0o600)
     assert codes(pipe) == ["light_credentials_not_a_file"]

@@ -26,15 +26,15 @@ async def test_end_of_the_log_on_disk_is_the_index_that_etcd_reports(tmp_path: P
     assert found == MemberLog(f"{status.header.member_id:x}", status.raftIndex)
 
 
-def test_folder_without_a_log_has_no_log_end(tmp_path: Path) -> None:
+def test_directory_without_a_log_has_no_log_end(tmp_path: Path) -> None:
     assert read_log_end(tmp_path) is None
 
 
-def log_of(folder: Path, content: bytes) -> Path:
+def log_of(directory: Path, content: bytes) -> Path:
     """Write the only log file of a member."""
-    (folder / "member" / "wal").mkdir(parents=True)
-    (folder / "member" / "wal" / "0000000000000000-0000000000000000.wal").write_bytes(content)
-    return folder
+    (directory / "member" / "wal").mkdir(parents=True)
+    (directory / "member" / "wal" / "0000000000000000-0000000000000000.wal").write_bytes(content)
+    return directory
 
 
 def test_log_whose_first_record_is_incomplete_has_no_log_end(tmp_path: Path) -> None:

@@ -16,11 +16,11 @@ from quorate.adapters.scsi.multipathd import Multipathd
 LIMIT_S = 60.0
 
 
-def described(folder: Path, files: dict[str, str]) -> Path:
+def described(directory: Path, files: dict[str, str]) -> Path:
     for name, text in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(f"{text}\n")
-    return folder
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_text(f"{text}\n")
+    return directory
 
 
 def test_multipath_disk_has_the_devices_below_it_as_paths(tmp_path: Path) -> None:

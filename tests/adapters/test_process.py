@@ -15,7 +15,7 @@ from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 import pytest
-from user_folders import USER, Folders
+from user_folders import USER, Directories
 
 from quorate.adapters.process.launcher import ContainedProcess, Exit, Launch, Launcher
 from quorate.adapters.process.output import MAX_LINES, PERIOD_S, Output
@@ -245,10 +245,12 @@ async def test_log_file_of_a_program_stays_below_its_size_limit(launcher: Launch
 
 
 @pytest.mark.root
-async def test_log_is_not_written_through_a_symlink_of_an_ordinary_user(launcher: Launcher, folders: Folders) -> None:
-    target = folders.roots / "ld.so.preload"
+async def test_log_is_not_written_through_a_symlink_of_an_ordinary_user(
+    launcher: Launcher, directories: Directories
+) -> None:
+    target = directories.roots / "ld.so.preload"
     target.write_text("")
-    log = folders.link_of_user(folders.users / "log", target)
+    log = directories.link_of_user(directories.users / "log", target)
     lines: list[str] = []
     program = launch("echo", "/home/eve/evil.so", user=USER, log_path=str(log))
     await finish_log(await launcher.launch(program, grant, lines.append))
@@ -256,22 +258,22 @@ async def test_log_is_not_written_through_a_symlink_of_an_ordinary_user(launcher
     assert "the output of the program is lost" in lines[0]
     await finish_log(await launcher.launch(launch("echo", "as root", log_path=str(log)), grant, lines.append))
     assert target.read_text() == "", "nor for a program of root"
-    elsewhere = folders.link_of_user(folders.users / "logs", folders.roots)
+    elsewhere = directories.link_of_user(directories.users / "logs", directories.roots)
     for user in ("", "root"):
         await finish_log(await launcher.launch(launch("echo", "x", user=user, log_path=str(elsewhere / "app")), grant))
-        assert not (folders.roots / "app").exists(), "nor by a link on the way"
-    folders.roots.chmod(0o775)
-    os.chown(folders.roots, 0, 1)
-    told = launch("echo", "x", user=USER, log_path=str(folders.roots / "log"))
+        assert not (directories.roots / "app").exists(), "nor by a link on the way"
+    directories.roots.chmod(0o775)
+    os.chown(directories.roots, 0, 1)
+    told = launch("echo", "x", user=USER, log_path=str(directories.roots / "log"))
     await finish_log(await launcher.launch(told, grant, lines.append))
     assert "user nobody cannot write to it" in lines[-1]
 
 
 @pytest.mark.root
 async def test_symlink_that_appears_while_a_log_is_written_is_not_followed(
-    launcher: Launcher, folders: Folders
+    launcher: Launcher, directories: Directories
 ) -> None:
-    log, target = folders.users / "log", folders.roots / "target"
+    log, target = directories.users / "log", directories.roots / "target"
     target.write_text("")
     written = f"until [ -s {log} ]; do sleep 0.01; done"
     swaps = f"echo first; {written}; rm {log}; ln -s {target} {log}; ln -s {target} {log}.1; seq 1 20000"
@@ -283,12 +285,14 @@ async def test_symlink_that_appears_while_a_log_is_written_is_not_followed(
 
 
 @pytest.mark.root
-async def test_log_is_written_through_a_symlink_that_only_root_can_change(launcher: Launcher, folders: Folders) -> None:
-    (folders.roots / "disk").mkdir()
-    (folders.roots / "log").symlink_to("disk")
-    program = launch("echo", "well", user=USER, log_path=str(folders.roots / "log/app"))
+async def test_log_is_written_through_a_symlink_that_only_root_can_change(
+    launcher: Launcher, directories: Directories
+) -> None:
+    (directories.roots / "disk").mkdir()
+    (directories.roots / "log").symlink_to("disk")
+    program = launch("echo", "well", user=USER, log_path=str(directories.roots / "log/app"))
     await finish_log(await launcher.launch(program, grant))
-    assert (folders.roots / "disk/app").read_text() == "well\n"
+    assert (directories.roots / "disk/app").read_text() == "well\n"
 
 
 @pytest.mark.root

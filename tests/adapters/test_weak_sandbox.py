@@ -38,8 +38,8 @@ async def launcher(node: dict[str, str], monkeypatch: pytest.MonkeyPatch) -> Asy
     opened.close()
 
 
-def shell(script: str, folder: str = "/") -> Launch:
-    return Launch(arguments=("sh", "-c", script), working_folder=folder, environment={"PATH": os.defpath})
+def shell(script: str, directory: str = "/") -> Launch:
+    return Launch(arguments=("sh", "-c", script), working_directory=directory, environment={"PATH": os.defpath})
 
 
 async def grant(_pid: int, _ticks: int) -> None:

@@ -32,15 +32,15 @@ WHOLE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}"
 
 @contextlib.asynccontextmanager
 async def node2(
-    folder: Path, answer: bytes = WHOLE, heads: list[bytes] | None = None
+    directory: Path, answer: bytes = WHOLE, heads: list[bytes] | None = None
 ) -> AsyncIterator[tuple[NodeSpec, CertificateFiles, list[str]]]:
     """Run a server as node 2. Return the node, this node's certificate, and the addresses that got a request.
 
     `heads` gets the first line and the headers of each request.
     """
-    if not FilePaths(folder).pki.exists():
-        make_pki(FilePaths(folder))
-    tls, asked = TlsPaths.in_folder(FilePaths(folder).pki), list[str]()
+    if not FilePaths(directory).pki.exists():
+        make_pki(FilePaths(directory))
+    tls, asked = TlsPaths.in_directory(FilePaths(directory).pki), list[str]()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if head := await reader.read(4096):
@@ -54,7 +54,7 @@ async def node2(
     server = await asyncio.start_server(serve, addresses[0], 0, ssl=server_context(tls))
     port = server.sockets[0].getsockname()[1]
     other = await asyncio.start_server(serve, addresses[1], port, ssl=server_context(tls))
-    key = read_certificate(ssl.PEM_cert_to_DER_cert((FilePaths(folder).pki / key_names.NODE).read_text())).key_hash
+    key = read_certificate(ssl.PEM_cert_to_DER_cert((FilePaths(directory).pki / key_names.NODE).read_text())).key_hash
     async with server, other:
         yield replace(node_spec(2), api_port=port, public_key=key), (tls.certificate, tls.key), asked
 

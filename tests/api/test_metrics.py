@@ -146,7 +146,7 @@ def test_each_alert_rule_notices_its_problem_and_nothing_else() -> None:
 
 
 @asynccontextmanager
-async def prometheus(folder: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClient]:
+async def prometheus(directory: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClient]:
     """Run Prometheus, as the how-to page describes it, but with short intervals. Return a client for its API."""
     certificate = {"cert_file": f"{rest.root}/viewer/client.pem", "key_file": f"{rest.root}/viewer/client.key"}
     job = {
@@ -157,11 +157,11 @@ async def prometheus(folder: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClie
     }
     intervals = {"scrape_interval": "1s", "evaluation_interval": "1s"}
     settings = {"global": intervals, "rule_files": [str(ALERTS)], "scrape_configs": [job]}
-    (folder / "prometheus.json").write_text(json.dumps(settings))  # JSON is valid YAML
+    (directory / "prometheus.json").write_text(json.dumps(settings))  # JSON is valid YAML
     process = await asyncio.create_subprocess_exec(
         "prometheus",
-        f"--config.file={folder}/prometheus.json",
-        f"--storage.tsdb.path={folder}/data",
+        f"--config.file={directory}/prometheus.json",
+        f"--storage.tsdb.path={directory}/data",
         "--web.listen-address=127.0.0.1:0",
         stderr=subprocess.PIPE,
     )

@@ -119,7 +119,7 @@ def test_unsafe_path_has_its_own_warning_also_if_only_the_user_is_changed(nodes:
 
 
 @pytest.mark.root
-def test_alert_command_and_backup_folder_that_a_user_can_redirect_get_a_warning(
+def test_alert_command_and_backup_directory_that_a_user_can_redirect_get_a_warning(
     nodes: TwoNodes, tmp_path: Path
 ) -> None:
     (home := tmp_path / "home").mkdir()

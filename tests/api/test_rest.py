@@ -304,7 +304,7 @@ async def second_node(rest: Rest) -> tuple[NodeInMemory, ApiServer]:
     other = NodeInMemory(rest.world.signer, node=2, engine=rest.world.engine, view=rest.world.view)
     other.events = rest.world.events
     second = ApiServer()
-    await second.start(other, None, [("127.0.0.1", 0)], TlsPaths.in_folder(rest.pki))
+    await second.start(other, None, [("127.0.0.1", 0)], TlsPaths.in_directory(rest.pki))
     await rest.world.put(
         (
             f"{keys.SPEC_NODE}2",

@@ -54,7 +54,7 @@ async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
 async def test_connection_that_never_starts_tls_is_closed(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S", 0.1)
     another = ApiServer()
-    await another.start(rest.world, None, [("127.0.0.1", 0)], TlsPaths.in_folder(rest.pki))
+    await another.start(rest.world, None, [("127.0.0.1", 0)], TlsPaths.in_directory(rest.pki))
     reader, writer = await asyncio.open_connection("127.0.0.1", another.ports[0])
     async with asyncio.timeout(LIMIT_S):
         with contextlib.suppress(ConnectionResetError):
@@ -83,7 +83,7 @@ def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() ->
 async def test_memory_of_closed_connections_is_freed_without_the_garbage_collector(rest: Rest, listener: str) -> None:
     """TLS leaves objects that refer to each other. They once filled the memory of a service."""
     tls = without_leak(ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA))
-    proxy, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_folder(rest.pki)
+    proxy, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_directory(rest.pki)
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = rest.port if listener == "API" else free.getsockname()[1]
     if listener == "console":
@@ -200,7 +200,7 @@ async def test_server_stops_and_ends_a_connection_with_tls_that_it_was_closing_a
 
 async def test_address_that_cannot_be_served_is_reported_and_the_others_are_served(rest: Rest, tmp_path: Path) -> None:
     server = ApiServer()
-    tls = TlsPaths.in_folder(rest.pki)
+    tls = TlsPaths.in_directory(rest.pki)
     (tmp_path / "in-the-way").write_text("a person's file")
     where = [("127.0.0.1", rest.port), ("127.0.0.1", 0)]
     problems = await server.start(rest.world, tmp_path / "in-the-way", where, tls)
@@ -217,7 +217,7 @@ async def test_port_in_use_is_served_after_the_other_program_has_ended(
     monkeypatch.setattr("quorate.api.listeners.server.LISTEN_AGAIN_S", 0.01)
     server, taken = ApiServer(), socket.create_server(("127.0.0.1", 0))
     port = taken.getsockname()[1]
-    problems = await server.start(rest.world, None, [("127.0.0.1", port)], TlsPaths.in_folder(rest.pki))
+    problems = await server.start(rest.world, None, [("127.0.0.1", port)], TlsPaths.in_directory(rest.pki))
     assert [problem.code for problem in problems] == ["cannot_listen"]
     taken.close()
     async with asyncio.timeout(LIMIT_S):

@@ -49,8 +49,8 @@ def write_log(rest: Rest, lines: list[str]) -> str:
     """Write the log of `site`, and return the id of this resource."""
     site = next(own for own, known in rest.world.view.resources.items() if known.record.name == "site")
     entry = {"resource": site, "level": "info", "timestamp": "2027-01-15T08:00:00.000001Z"}
-    (folder := FilePaths(rest.root).log).mkdir(parents=True, exist_ok=True)
-    (folder / "service.log").write_text("".join(json.dumps(entry | {"text": line}) + "\n" for line in lines))
+    (directory := FilePaths(rest.root).log).mkdir(parents=True, exist_ok=True)
+    (directory / "service.log").write_text("".join(json.dumps(entry | {"text": line}) + "\n" for line in lines))
     return site
 
 
@@ -70,9 +70,9 @@ def body_of(route: Route, site: str) -> dict[str, object]:
     return {name: value for name, value in fields.items() if name in route.input_type.__struct_fields__}
 
 
-async def responses(folder: Path, role: str, secrets: dict[str, str]) -> dict[str, str]:
+async def responses(directory: Path, role: str, secrets: dict[str, str]) -> dict[str, str]:
     found = {}
-    async with rest_server(folder) as rest, rest.remote(role) as http:
+    async with rest_server(directory) as rest, rest.remote(role) as http:
         await store_secrets(rest, secrets)
         site = write_log(rest, [*GUESSES, f"my token is {secrets['site']}"])
         changes = [change["id"] for change in (await http.get("/v1/history")).json()["changes"]]

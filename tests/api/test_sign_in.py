@@ -37,8 +37,8 @@ PASSWORD = "correct horse battery"
 class Console:
     """A node whose console signs people in, and a client of root."""
 
-    def __init__(self, world: NodeInMemory, folder: Path) -> None:
-        self.world, self._folder = world, folder
+    def __init__(self, world: NodeInMemory, directory: Path) -> None:
+        self.world, self._directory = world, directory
 
     def client(self, session: str | None = None) -> httpx2.AsyncClient:
         """Return the console's connection to the service, in the name of a session or without one."""
@@ -48,7 +48,7 @@ class Console:
         return self._connect("service.sock", {})
 
     def _connect(self, name: str, headers: dict[str, str]) -> httpx2.AsyncClient:
-        transport = httpx2.AsyncHTTPTransport(uds=str(self._folder / name))
+        transport = httpx2.AsyncHTTPTransport(uds=str(self._directory / name))
         return httpx2.AsyncClient(transport=transport, base_url="http://local", headers=headers)
 
     async def set_password(self, name: str, role: str = "administrator", password: str = PASSWORD) -> None:

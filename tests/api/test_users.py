@@ -57,13 +57,13 @@ class Network:
         self.pki = FilePaths(root).pki
 
     def client(
-        self, folder: Path | None, certificate: str = "client.pem", key: str = "client.key"
+        self, directory: Path | None, certificate: str = "client.pem", key: str = "client.key"
     ) -> httpx2.AsyncClient:
         """Return a client with the certificate in that folder, or without a certificate if the folder is None."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(self.pki / key_names.NODE_CA)
-        if folder is not None:
-            context.load_cert_chain(folder / certificate, folder / key)
+        if directory is not None:
+            context.load_cert_chain(directory / certificate, directory / key)
         url = f"https://127.0.0.1:{self.port}"
         return httpx2.AsyncClient(verify=context, base_url=url, trust_env=False, timeout=LIMIT_S)
 
@@ -76,7 +76,7 @@ async def network(tmp_path: Path) -> AsyncIterator[Network]:
     async with faces_world(tmp_path) as world:
         server = ApiServer()
         assert not await server.start(
-            world, None, [("127.0.0.1", 0), (LATER, 0)], TlsPaths.in_folder(FilePaths(tmp_path).pki)
+            world, None, [("127.0.0.1", 0), (LATER, 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki)
         )
         try:
             yield Network(world, server, tmp_path)
@@ -103,9 +103,9 @@ async def test_machine_without_a_certificate_is_refused_by_every_route(network: 
     await refused_everywhere(network, network.client(None))
 
 
-def write(folder: Path, certificate: bytes, key: bytes) -> Path:
-    pki.write_files(folder, {"client.pem": certificate, "client.key": key})
-    return folder
+def write(directory: Path, certificate: bytes, key: bytes) -> Path:
+    pki.write_files(directory, {"client.pem": certificate, "client.key": key})
+    return directory
 
 
 async def test_certificate_of_a_witness_host_is_refused_by_every_route(network: Network) -> None:
@@ -142,12 +142,12 @@ async def test_certificate_of_a_foreign_authority_ends_the_connection(network: N
 
 
 async def test_node_is_refused_by_every_route_as_soon_as_its_record_is_replaced(network: Network) -> None:
-    world, folder = network.world, network.pki
+    world, directory = network.world, network.pki
     listed = world.view.nodes[1].record
-    async with network.client(folder, key_names.NODE, key_names.NODE_KEY) as http:
+    async with network.client(directory, key_names.NODE, key_names.NODE_KEY) as http:
         assert (await http.get("/v1/me")).json()["role"] == "administrator"
         await world.put((f"{keys.SPEC_NODE}1", replace(listed, public_key="another")))
-    await refused_everywhere(network, network.client(folder, key_names.NODE, key_names.NODE_KEY))
+    await refused_everywhere(network, network.client(directory, key_names.NODE, key_names.NODE_KEY))
 
 
 @pytest.mark.conformance("SL-06")
@@ -225,14 +225,14 @@ async def test_certificate_that_was_issued_for_some_days_is_not_renewed(network:
 async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
     network: Network, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder = network.root / "etc/quorate/profiles/alpha"
-    await issue_client_certificate(network.world, folder, "ann", "viewer")
-    files = {name: (folder / name).read_text() for name in ("client.pem", "client.key", "node-ca.pem")}
+    directory = network.root / "etc/quorate/profiles/alpha"
+    await issue_client_certificate(network.world, directory, "ann", "viewer")
+    files = {name: (directory / name).read_text() for name in ("client.pem", "client.key", "node-ca.pem")}
     url = f"https://{LATER}:{network.later_port}"
     certificate, key, authority = files.values()
     own = network.world.view.nodes[1].record.public_key
     files = {"certificate": certificate, "key": key, "authority": "that from before an eviction"}
-    write_profile(folder, Profile(cluster="a", endpoints=(url,), servers=(own,), **files))
+    write_profile(directory, Profile(cluster="a", endpoints=(url,), servers=(own,), **files))
     monkeypatch.setenv("QUORATE_ROOT", str(network.root))
 
     def fetch() -> WhoAmI:
@@ -245,10 +245,10 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
         read_certificate(ssl.PEM_cert_to_DER_cert(one)).expires_at for one in (certificate, renewed.certificate)
     )
     assert (after - before).days > 300
-    assert renewed.certificate == (folder / "client.pem").read_text()
+    assert renewed.certificate == (directory / "client.pem").read_text()
     assert (renewed.key, renewed.authority) == (key, authority)
     assert renewed.servers == tuple(sorted(known.record.public_key for known in network.world.view.nodes.values()))
-    write_profile(folder, replace(renewed, endpoints=(url,), servers=("0" * 64,)))
+    write_profile(directory, replace(renewed, endpoints=(url,), servers=("0" * 64,)))
     with pytest.raises(NoConnection, match="does not know the key"):
         await asyncio.to_thread(fetch)
 
@@ -272,9 +272,9 @@ async def test_new_certificate_of_the_site_is_shown_at_once_also_with_another_ki
 
 
 async def test_only_nodes_get_the_shared_keys_and_an_evicted_node_learns_of_its_eviction(network: Network) -> None:
-    world, folder = network.world, network.pki
+    world, directory = network.world, network.pki
     listed = world.view.nodes[1].record
-    async with network.client(folder, key_names.NODE, key_names.NODE_KEY) as http:
+    async with network.client(directory, key_names.NODE, key_names.NODE_KEY) as http:
         held = decode((await http.get("/v1/keys")).content, KeysAnswer).held
     assert held == world.signer.shared_keys()
     await issue_client_certificate(world, network.root / "bob", "bob", "administrator")
@@ -282,7 +282,7 @@ async def test_only_nodes_get_the_shared_keys_and_an_evicted_node_learns_of_its_
         assert (await bob.get("/v1/keys")).status_code == 403
     gone = EvictedNode(node=9, name="old", at="", at_s=0.0, reason="sold", public_key=listed.public_key)
     await world.put((f"{keys.SPEC_NODE}1", replace(listed, public_key="another")), (f"{keys.EVICTED}9", gone))
-    async with network.client(folder, key_names.NODE, key_names.NODE_KEY) as http:
+    async with network.client(directory, key_names.NODE, key_names.NODE_KEY) as http:
         answer = decode((await http.get("/v1/keys")).content, KeysAnswer)
     assert answer == KeysAnswer(evicted=gone)
 
@@ -332,9 +332,9 @@ async def test_node_remembers_only_log_positions_that_its_witness_host_reports(n
     spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=witness.endpoint, votes=1)
     enrolled = (keys.WITNESS + pki.request_key_hash(request.encode()), witness)
 
-    async def newest(folder: Path | None, last_entry: int, *, in_use: bool = True) -> int:
+    async def newest(directory: Path | None, last_entry: int, *, in_use: bool = True) -> int:
         report = {"member": "a1", "last_entry": last_entry, "in_use": in_use}
-        async with network.client(folder) as http:
+        async with network.client(directory) as http:
             return decode((await http.post("/v1/witness-log", json=report)).content, WitnessLog).last_entry
 
     third = write(network.root / "third", certificate.encode(), key)

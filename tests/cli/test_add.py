@@ -92,7 +92,7 @@ def test_service_is_one_change_and_the_command_names_the_next_one(line: CommandL
     assert "7" in line.run("resource", "show", "server").partition("restart_threshold")[2].splitlines()[0]
 
 
-def test_second_database_needs_its_own_folder_and_port_and_a_group_is_no_resource(line: CommandLine) -> None:
+def test_second_database_needs_its_own_directory_and_port_and_a_group_is_no_resource(line: CommandLine) -> None:
     line.run("add", "db", "--postgresql", "--no-start")
     refused = line.run("add", "db2", "--postgresql", "--no-start", status=2)
     assert "data_folder_in_use" in refused

@@ -49,11 +49,11 @@ alert_receivers:
 class Files:
     """Writes configuration files, and applies them."""
 
-    def __init__(self, line: CommandLine, folder: Path) -> None:
-        self.line, self.folder = line, folder
+    def __init__(self, line: CommandLine, directory: Path) -> None:
+        self.line, self.directory = line, directory
 
     def write(self, text: str) -> str:
-        path = self.folder / "cluster.yaml"
+        path = self.directory / "cluster.yaml"
         path.write_text(text)
         return str(path)
 
@@ -62,7 +62,7 @@ class Files:
 
     def secret(self, place: str, value: str) -> tuple[str, str]:
         """Return the option that gives a secret."""
-        path = self.folder / place.replace("/", "-")
+        path = self.directory / place.replace("/", "-")
         path.write_text(f"{value}\n")
         return "--secret-file", f"{place}={path}"
 
@@ -255,7 +255,7 @@ def test_one_file_can_move_change_and_remove_everything_at_once(files: Files) ->
     ("program", "text"), [("pacemaker", USUAL_CIB), ("keepalived", USUAL_KEEPALIVED)], ids=["cib", "conf"]
 )
 def test_the_cluster_accepts_everything_that_an_import_writes(files: Files, program: str, text: str) -> None:
-    source = files.folder / "source"
+    source = files.directory / "source"
     source.write_text(re.sub(r"\bn([123])\b", r"node\1", text))
     made = files.line.run("config", "import", program, str(source))
     secrets = re.findall(r"secret (\w+) of (\S+) was not written", made)
@@ -264,7 +264,7 @@ def test_the_cluster_accepts_everything_that_an_import_writes(files: Files, prog
 
 
 def test_an_imported_file_can_be_applied(files: Files) -> None:
-    source = files.folder / "keepalived.conf"
+    source = files.directory / "keepalived.conf"
     source.write_text("vrrp_instance VI_1 {\n interface eth0\n priority 7\n virtual_ipaddress { 127.0.1.60/24 }\n}\n")
     made = files.line.run("config", "import", "keepalived", str(source))
     assert "group VI_1: added" in files.apply(made, "--dry-run")
@@ -289,8 +289,8 @@ def test_the_advice_for_a_missing_property_works_with_a_file(files: Files) -> No
 
 
 def test_a_source_that_cannot_be_read_is_not_called_a_secret(files: Files) -> None:
-    told = files.line.run("config", "import", "pacemaker", str(files.folder), status=2)
-    assert f"error: file {files.folder} cannot be read: Is a directory [file_not_readable]" in told
+    told = files.line.run("config", "import", "pacemaker", str(files.directory), status=2)
+    assert f"error: file {files.directory} cannot be read: Is a directory [file_not_readable]" in told
 
 
 def test_a_wrong_schedule_gets_an_example_and_no_advice_about_agents(files: Files) -> None:

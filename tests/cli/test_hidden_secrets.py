@@ -23,11 +23,11 @@ SECRET = "hush"
 """Part of every secret value in these tests."""
 
 
-def set_secrets(line: CommandLine, folder: Path) -> None:
+def set_secrets(line: CommandLine, directory: Path) -> None:
     """Create and change a resource and a fence device with secrets. Some of the commands are refused."""
-    environment, password = f"secret_environment={folder}/env", f"passwd={folder}/password"
-    (folder / "env").write_text(f"PIN={SECRET}-1\nTOKEN={SECRET}-2\n")
-    (folder / "password").write_text(f"{SECRET}-3\n")
+    environment, password = f"secret_environment={directory}/env", f"passwd={directory}/password"
+    (directory / "env").write_text(f"PIN={SECRET}-1\nTOKEN={SECRET}-2\n")
+    (directory / "password").write_text(f"{SECRET}-3\n")
     program = ("--type", "generic_application", "--set", "command_line=/bin/sleep 9", "--set", "user=root")
     line.run("group", "create", "web")
     line.run("resource", "create", "site", "--group", "web", *program, "--secret-file", environment)
@@ -35,8 +35,8 @@ def set_secrets(line: CommandLine, folder: Path) -> None:
     line.run("resource", "set", "site", "--secret-file", environment)
     line.run("config", "set", "resource/site", f"secret_environment=PIN={SECRET}", status=2)
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node3=7", "--secret-file", password)
-    line.run("fence", "set", "pdu", "--secret-file", f"passwd={folder}/env")
-    line.run("fence", "set", "pdu", "--secret-file", f"two words={folder}/password", status=2)
+    line.run("fence", "set", "pdu", "--secret-file", f"passwd={directory}/env")
+    line.run("fence", "set", "pdu", "--secret-file", f"two words={directory}/password", status=2)
     line.world.agents.plugs = {"7": True}
     line.run("fence", "test", "pdu")
     assert SECRET in line.world.agents.calls[-1]["passwd"], "the device gets it"

@@ -23,9 +23,9 @@ def server(line: CommandLine) -> str:
 
 
 def write_log(line: CommandLine, name: str, *lines: tuple[str, int, str, str]) -> None:
-    folder = FilePaths(line.root).log
-    folder.mkdir(parents=True, exist_ok=True)
-    with (folder / name).open("a") as log:
+    directory = FilePaths(line.root).log
+    directory.mkdir(parents=True, exist_ok=True)
+    with (directory / name).open("a") as log:
         for resource, second, level, text in lines:
             at = f"2027-01-15T08:00:{second:02}.000001Z"
             print(json.dumps({"resource": resource, "text": text, "level": level, "timestamp": at}), file=log)

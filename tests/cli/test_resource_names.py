@@ -198,7 +198,7 @@ def test_shell_offers_resources_with_their_groups(twins: CommandLine) -> None:
     assert sorted(offered) == ["data", "disk", "web/disk", "web/server", "wiki/data", "wiki/server"]
 
 
-def test_two_databases_cannot_have_the_same_data_folder(twins: CommandLine) -> None:
+def test_two_databases_cannot_have_the_same_data_directory(twins: CommandLine) -> None:
     create = ("resource", "create", "db", "--type", "postgresql", "--group")
     twins.run(*create, "web")
     assert "resource web/db already keeps its data in /var/lib/" in twins.run(*create, "wiki", status=2)

@@ -26,22 +26,22 @@ def line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[CommandLin
         yield made
 
 
-def test_user_certificate_is_written_to_a_new_folder_listed_and_revoked(line: CommandLine, tmp_path: Path) -> None:
-    folder = tmp_path / "alpha-ann"
+def test_user_certificate_is_written_to_a_new_directory_listed_and_revoked(line: CommandLine, tmp_path: Path) -> None:
+    directory = tmp_path / "alpha-ann"
     made = line.run("user", "certificate", "ann", "--role", "operator")
     assert re.search("with the role operator until [0-9-]+ [0-9:]+ UTC", made)
     assert not re.search("[0-9]T[0-9]", line.run("user", "list"))
-    assert stat.S_IMODE(folder.stat().st_mode) == 0o700
-    profile = decode((folder / "profile.json").read_bytes(), Profile)
+    assert stat.S_IMODE(directory.stat().st_mode) == 0o700
+    profile = decode((directory / "profile.json").read_bytes(), Profile)
     assert profile.endpoints[:3] == tuple(f"https://127.0.1.{node}:7400" for node in (1, 2, 3))
-    assert profile.key == (folder / "client.key").read_text()
+    assert profile.key == (directory / "client.key").read_text()
     (ann,) = json.loads(line.run("user", "list", "--json"))["users"]
     assert (ann["name"], ann["role"]) == ("ann", "operator")
     assert "revoked" in line.run("user", "revoke", "ann")
     assert json.loads(line.run("user", "list", "--json"))["users"] == []
 
 
-def test_refused_certificate_leaves_no_folder_and_an_existing_folder_gets_no_key(
+def test_refused_certificate_leaves_no_directory_and_an_existing_directory_gets_no_key(
     line: CommandLine, tmp_path: Path
 ) -> None:
     assert "'boss' is not one of" in line.run("user", "certificate", "ann", "--role", "boss", status=2)

@@ -61,13 +61,13 @@ def test_running_cluster_is_checked_without_names(tmp_path: Path) -> None:
     assert "1 of 3 machines responded" in text, "one node is up without an answer, and one is down"
 
 
-def test_machine_that_wants_to_join_must_see_the_same_shared_folder_as_the_node(
+def test_machine_that_wants_to_join_must_see_the_same_shared_directory_as_the_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A relative path leads to another folder on the new machine, because it begins elsewhere."""
     here, there, shared = tmp_path / "node", tmp_path / "new", tmp_path / "shared"
-    for folder in (here / "local", there / "local", shared):
-        folder.mkdir(parents=True)
+    for directory in (here / "local", there / "local", shared):
+        directory.mkdir(parents=True)
     monkeypatch.chdir(here)
     on_new_machine = f'shift 2; cd {there}; QUORATE_ROOT={there} exec {sys.executable} -m "$@"'
     words = ("--storage", "local", "--storage", str(shared), "--ssh", shlex.join(("sh", "-c", on_new_machine, "sh")))

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from quorate.adapters import pki
-from quorate.adapters.profiles import Profile, load_profiles, profile_folder, save_profile
+from quorate.adapters.profiles import Profile, contexts_directory, load_profiles, save_profile
 from quorate.api.stream import format_event
 from quorate.client import NoConnection, NotNow, OutcomeUnknown, open_cluster
 from quorate.client.endpoints import find_endpoints, no_connection
@@ -91,21 +91,21 @@ def test_client_chooses_among_several_profiles_by_name_or_endpoint(monkeypatch: 
 
 def test_profile_is_readable_only_by_its_owner() -> None:
     made = profile("a/../b", "https://10.0.0.1:7400")
-    folder = profile_folder() / "a_.._b"
+    directory = contexts_directory() / "a_.._b"
     assert load_profiles() == {"a_.._b": made}
-    assert {path.stat().st_mode & 0o077 for path in folder.iterdir()} == {0}
+    assert {path.stat().st_mode & 0o077 for path in directory.iterdir()} == {0}
 
 
 def test_damaged_profile_is_reported_with_its_file_name() -> None:
     profile("alpha", "https://10.0.0.1:7400")
-    (profile_folder() / "alpha/profile.json").write_text("{")
+    (contexts_directory() / "alpha/profile.json").write_text("{")
     with pytest.raises(Refused, match=r"profile\.json"):
         load_profiles()
 
 
 def test_damaged_profile_does_not_stop_commands_that_use_the_local_service(root: Path) -> None:
     profile("alpha", "https://10.0.0.1:7400")
-    (profile_folder() / "alpha/profile.json").write_text("{")
+    (contexts_directory() / "alpha/profile.json").write_text("{")
     (root / "run/quorate").mkdir(parents=True)
     (root / "run/quorate/service.sock").touch()
     assert words() == [f"unix:{root}/run/quorate/service.sock"]

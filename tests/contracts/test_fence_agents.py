@@ -93,7 +93,7 @@ async def test_secrets_are_not_in_the_output_or_the_arguments_of_a_fence_agent(t
     assert (tmp_path / "calls").read_text() == "off 7 1\n"
 
 
-async def test_program_that_is_not_a_fence_agent_in_the_folder_is_not_run(tmp_path: Path) -> None:
+async def test_program_that_is_not_a_fence_agent_in_the_directory_is_not_run(tmp_path: Path) -> None:
     world = Real(tmp_path)
     (tmp_path / "fence_outside").symlink_to(tmp_path / "agents" / world.name)
     (tmp_path / "agents" / "reboot").symlink_to(world.name)

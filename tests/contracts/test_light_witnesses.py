@@ -41,7 +41,7 @@ class Twin:
         self.witness.cut_off |= {1, 2}
 
 
-class Folder:
+class Directory:
     def __init__(self, path: Path) -> None:
         self.path = path
         path.mkdir()
@@ -84,7 +84,7 @@ async def world(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator
         case "twin":
             yield Twin()
         case "share":
-            yield Folder(tmp_path / "share")
+            yield Directory(tmp_path / "share")
         case kind:
             servers: ObjectServers = request.getfixturevalue("servers")
             async with TcpProxy(servers.port(kind)) as proxy:
@@ -163,7 +163,7 @@ async def test_damaged_record_is_reported_with_its_path(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["generation-²", "generation-x", "generation-", f"generation-{10**30}"])
-async def test_strange_folder_on_the_share_does_not_hide_the_record(tmp_path: Path, name: str) -> None:
+async def test_strange_directory_on_the_share_does_not_hide_the_record(tmp_path: Path, name: str) -> None:
     way = Share(tmp_path, "c-1", limit_s=120.0)
     await way.swap(None, record(1, BOTH))
     (tmp_path / "quorate-c-1" / name).mkdir()
@@ -171,7 +171,7 @@ async def test_strange_folder_on_the_share_does_not_hide_the_record(tmp_path: Pa
 
 
 @pytest.mark.conformance("RT-21")
-async def test_missing_folder_or_a_file_is_refused_as_a_light_witness(tmp_path: Path) -> None:
+async def test_missing_directory_or_a_file_is_refused_as_a_light_witness(tmp_path: Path) -> None:
     assert [p.code for p in await Share(tmp_path / "nowhere", "c-1", limit_s=120.0).check()] == [
         "witness_share_missing"
     ]

@@ -85,12 +85,12 @@ class TwinWorld:
 class DirectoryWorld:
     """A real directory. If `falls` is False, the kernel seems to report that it is on NFS version 4."""
 
-    def __init__(self, folder: Path, *, falls: bool = True) -> None:
-        self.folder = folder
-        self._kind = mount_of(folder).type if falls else "nfs4"
+    def __init__(self, directory: Path, *, falls: bool = True) -> None:
+        self.directory = directory
+        self._kind = mount_of(directory).type if falls else "nfs4"
 
     def way(self, node: int) -> QuorumStorage:
-        return Directory(self.folder, limit_s=20.0, find_mount=lambda path: Mount(path, self._kind, "server:/share"))
+        return Directory(self.directory, limit_s=20.0, find_mount=lambda path: Mount(path, self._kind, "server:/share"))
 
     def kill_holder(self, control: Control) -> None:
         for descriptor in control.descriptors:
@@ -101,22 +101,22 @@ class DirectoryWorld:
 
     def take_away(self) -> None:
         """Make the storage look unmounted: the folder exists, but is empty."""
-        self.folder.rename(self.folder.with_name(f"{self.folder.name}-away"))
-        self.folder.mkdir()
+        self.directory.rename(self.directory.with_name(f"{self.directory.name}-away"))
+        self.directory.mkdir()
 
     def snapshot(self) -> object:
-        return (self.folder / "claim").read_bytes()
+        return (self.directory / "claim").read_bytes()
 
     def roll_back(self, snapshot: object) -> None:
         assert isinstance(snapshot, bytes)
-        (self.folder / "claim").write_bytes(snapshot)
+        (self.directory / "claim").write_bytes(snapshot)
 
 
-class FolderMedium:
+class DirectoryMedium:
     """A folder that replaces the file system of the device, and remembers whether it is mounted."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
         self.attached = False
         self.descriptors: tuple[int, ...] = ()
 
@@ -128,33 +128,33 @@ class FolderMedium:
 
     def attach(self) -> str:
         self.attached = True
-        return str(self.folder)
+        return str(self.directory)
 
     def detach(self, *, may_write: bool) -> None:
         self.attached = False
 
     def read_progress(self) -> bytes:
-        path = self.folder / "progress"
+        path = self.directory / "progress"
         return path.read_bytes() if path.exists() else b""
 
     def write_progress(self, block: bytes) -> None:
-        (self.folder / "progress").write_bytes(block)
+        (self.directory / "progress").write_bytes(block)
 
 
 class DeviceWorld:
     """A SCSI target. Each node has its own sessions, one for each path."""
 
-    def __init__(self, target: Target | MemoryTarget, folder: Path, paths: int = 1) -> None:
+    def __init__(self, target: Target | MemoryTarget, directory: Path, paths: int = 1) -> None:
         self._target = target
         self._paths = paths
-        self._folder = folder
-        self._folder.mkdir()
+        self._directory = directory
+        self._directory.mkdir()
         self._devices: dict[int, BlockDevice] = {}
 
     def way(self, node: int) -> BlockDevice:
         if node not in self._devices:
             disk = OpenDisk(*(self._target.path(f"node{node}") for _ in range(self._paths)))
-            self._devices[node] = BlockDevice(lambda: disk, FolderMedium(self._folder), limit_s=20.0)
+            self._devices[node] = BlockDevice(lambda: disk, DirectoryMedium(self._directory), limit_s=20.0)
         return self._devices[node]
 
     def kill_holder(self, control: Control) -> None:
@@ -164,15 +164,15 @@ class DeviceWorld:
         (Path(control.data_dir) / name).mkdir(parents=True)
 
     def take_away(self) -> None:
-        self._folder.rename(self._folder.with_name("away"))
-        self._folder.mkdir()
+        self._directory.rename(self._directory.with_name("away"))
+        self._directory.mkdir()
 
     def snapshot(self) -> object:
-        return (self._folder / "progress").read_bytes()
+        return (self._directory / "progress").read_bytes()
 
     def roll_back(self, snapshot: object) -> None:
         assert isinstance(snapshot, bytes)
-        (self._folder / "progress").write_bytes(snapshot)
+        (self._directory / "progress").write_bytes(snapshot)
 
 
 @pytest.fixture
@@ -336,19 +336,19 @@ async def test_known_storage_that_has_become_empty_is_refused(any_world: World) 
 
 async def test_no_claim_is_written_below_a_storage_that_is_unmounted_during_the_claim(tmp_path: Path) -> None:
     """With a claim in it, the empty mount point looks like a storage that has lost its data."""
-    folder = tmp_path / "storage"
-    folder.mkdir()
-    (folder / "claim").write_bytes(claim_block.encode(Claim(CLUSTER, 2, "0" * 16, 0, NOTHING), yielded=False))
+    directory = tmp_path / "storage"
+    directory.mkdir()
+    (directory / "claim").write_bytes(claim_block.encode(Claim(CLUSTER, 2, "0" * 16, 0, NOTHING), yielded=False))
 
     def unmount(path: Path) -> Mount:
-        folder.rename(tmp_path / "away")
-        folder.mkdir()
+        directory.rename(tmp_path / "away")
+        directory.mkdir()
         return Mount(path, "ext4", "disk")
 
-    way = Directory(folder, limit_s=20.0, find_mount=unmount)
+    way = Directory(directory, limit_s=20.0, find_mount=unmount)
     with pytest.raises(StorageLost):
         await way.claim(CLUSTER, 1, unchanged_claim=None, newest=NOTHING, known=True)
-    assert list(folder.iterdir()) == []
+    assert list(directory.iterdir()) == []
 
 
 async def test_unreachable_storage_does_not_count_as_one_without_the_data_of_a_member(any_world: World) -> None:
@@ -408,12 +408,12 @@ async def test_damaged_claim_is_reported_and_the_storage_cannot_be_claimed(tmp_p
         await world.way(2).evidence()
 
 
-async def test_storage_whose_folder_is_missing_is_reported_as_lost(tmp_path: Path) -> None:
-    folder = tmp_path / "share"
-    folder.mkdir()
-    world = DirectoryWorld(folder)
+async def test_storage_whose_directory_is_missing_is_reported_as_lost(tmp_path: Path) -> None:
+    directory = tmp_path / "share"
+    directory.mkdir()
+    world = DirectoryWorld(directory)
     control = await claimed(world, 1)
-    folder.rename(tmp_path / "elsewhere")
+    directory.rename(tmp_path / "elsewhere")
     with pytest.raises(StorageLost):
         await control.renew(Progress(1, 1))
     with pytest.raises(StorageLost):
@@ -512,7 +512,7 @@ async def test_a_node_that_restarts_takes_its_own_reservation_back(device_world:
 @pytest.mark.needs("iscsi")
 async def test_file_system_is_mounted_only_while_the_node_has_the_reservation(device_world: DeviceWorld) -> None:
     medium = device_world.way(1).medium
-    assert isinstance(medium, FolderMedium)
+    assert isinstance(medium, DirectoryMedium)
     control = await claimed(device_world, 1)
     assert medium.attached
     await control.give_up()

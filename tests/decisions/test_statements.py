@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from decisions.reader_stage import ReaderStage
-from decisions.replay import FOLDER, replay
+from decisions.replay import DIRECTORY, replay
 from decisions.statements import findings, repetitions
 
-SITUATIONS = sorted((FOLDER / "outputs").glob("*.txt"))
+SITUATIONS = sorted((DIRECTORY / "outputs").glob("*.txt"))
 
 
 @pytest.mark.slow
@@ -69,7 +69,7 @@ WRONG = [
 @pytest.mark.parametrize(("situation", "words", "true", "false"), WRONG, ids=[one[3] for one in WRONG])
 def test_false_statement_is_found(situation: str, words: str, true: str, false: str) -> None:
     stage, command = ReaderStage(), f"quorate {words}"
-    replay((FOLDER / "outputs" / f"{situation}.txt").read_text(), stage)
+    replay((DIRECTORY / "outputs" / f"{situation}.txt").read_text(), stage)
     output = "\n".join(stage.play(command))
     assert true in output
     assert list(findings(command, output.replace(true, false).splitlines(), stage.truth()))

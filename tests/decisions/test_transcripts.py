@@ -9,7 +9,7 @@ import pytest
 from decisions.group_stage import GroupStage
 from decisions.handler_stage import HandlerStage
 from decisions.reader_stage import ReaderStage
-from decisions.replay import FOLDER, BadTranscript, Stage, covered, replay
+from decisions.replay import DIRECTORY, BadTranscript, Stage, covered, replay
 from decisions.resource_stage import ResourceStage
 
 STAGES: dict[str, type[Stage]] = {
@@ -26,7 +26,7 @@ def _transcripts() -> list[object]:
         pytest.param(
             path, id=f"{path.parent.name}/{path.stem}", marks=pytest.mark.conformance(*covered(path.read_text()))
         )
-        for path in sorted(FOLDER.glob("*/*.txt"))
+        for path in sorted(DIRECTORY.glob("*/*.txt"))
     ]
 
 
@@ -40,8 +40,8 @@ def test_decisions_of_the_engine_match_the_transcript(path: Path, request: pytes
         assert decided.splitlines() == written.splitlines(), "see the difference; --rewrite-decisions accepts it"
 
 
-def test_every_folder_of_transcripts_has_a_stage() -> None:
-    assert {path.parent.name for path in FOLDER.glob("*/*.txt")} == set(STAGES)
+def test_every_directory_of_transcripts_has_a_stage() -> None:
+    assert {path.parent.name for path in DIRECTORY.glob("*/*.txt")} == set(STAGES)
 
 
 @pytest.mark.parametrize("text", ["perhaps this\n", "when nothing that anybody knows\n"])

@@ -13,7 +13,7 @@ import pytest
 from promises import check_nothing_lost, check_one_owner
 
 from quorate.lab.loopback import WEAK_ISOLATION
-from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.privileges import can_isolate_programs, can_use_namespaces
 
 pytestmark = pytest.mark.etcd
@@ -25,17 +25,17 @@ LAB = ".venv/bin/quorate lab"
 def run(place: str, script: str) -> tuple[int, str]:
     """Run shell commands beside a sudo that refuses. Return the exit status and the screen. No lab may be left."""
     with tempfile.TemporaryDirectory(prefix="q") as name:
-        folder = Path(name)
-        folder.chmod(0o1777)
-        (folder / "bin").mkdir()
-        (folder / "bin/sudo").write_text('#!/bin/sh\necho "sudo: a password is required" >&2\nexit 1\n')
-        (folder / "bin/sudo").chmod(0o755)
+        directory = Path(name)
+        directory.chmod(0o1777)
+        (directory / "bin").mkdir()
+        (directory / "bin/sudo").write_text('#!/bin/sh\necho "sudo: a password is required" >&2\nexit 1\n')
+        (directory / "bin/sudo").chmod(0o755)
         prefix = () if place == "here" else ("scripts/restricted", place)
-        whole = f"PATH={folder}/bin:$PATH; trap '{LAB} down' EXIT; {script}"
+        whole = f"PATH={directory}/bin:$PATH; trap '{LAB} down' EXIT; {script}"
         done = subprocess.run(
             ("timeout", "900", *prefix, "bash", "-ec", whole),
             cwd=CLONE,
-            env={**os.environ, FOLDER_ENVIRONMENT: str(folder / "lab")},
+            env={**os.environ, DIRECTORY_ENVIRONMENT: str(directory / "lab")},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -122,7 +122,7 @@ def test_demo_with_services_says_what_it_needs(place: str) -> None:
 
 @pytest.mark.soak
 def test_interrupted_demo_says_one_sentence_and_removes_its_lab() -> None:
-    out = f'"${FOLDER_ENVIRONMENT}.out"'
+    out = f'"${DIRECTORY_ENVIRONMENT}.out"'
     has_started = f"until grep -qs 'node2 is started' {out}; do kill -0 $!; sleep 0.1; done"
     _, screen = run("here", f"set -m; ./demo &>{out} & {has_started}; kill -INT -$!; wait $! || cat {out}")
     assert "The demo was interrupted, and has removed its lab." in screen

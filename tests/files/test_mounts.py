@@ -39,7 +39,7 @@ def test_mounts_of_a_logical_volume_are_found_under_its_other_name(tmp_path: Pat
 
 
 @pytest.mark.parametrize("name", [b"\xfcbung", b"a\x0bb", b"a\rb", "a\u2028b".encode()])
-def test_folder_with_an_unusual_name_does_not_hide_other_mounts(tmp_path: Path, name: bytes) -> None:
+def test_directory_with_an_unusual_name_does_not_hide_other_mounts(tmp_path: Path, name: bytes) -> None:
     """Every user can mount a file system on such a folder."""
     info = tmp_path / "mountinfo"
     info.write_bytes(
@@ -52,13 +52,13 @@ def test_folder_with_an_unusual_name_does_not_hide_other_mounts(tmp_path: Path, 
 SHARE = "30 21 0:40 / /srv rw - nfs4 server:/data rw\n"
 
 
-def process_with(folder: Path, mountinfo: str, root: str) -> None:
+def process_with(directory: Path, mountinfo: str, root: str) -> None:
     """Make the folder of a process in /proc. All such processes have one namespace, and roots with one name."""
-    (folder / "ns").mkdir(parents=True)
-    (folder / "ns/mnt").symlink_to("/proc/self/ns/mnt")
-    (folder / "mountinfo").write_text(mountinfo)
-    (folder / "same name").symlink_to(root)
-    (folder / "root").symlink_to("same name")
+    (directory / "ns").mkdir(parents=True)
+    (directory / "ns/mnt").symlink_to("/proc/self/ns/mnt")
+    (directory / "mountinfo").write_text(mountinfo)
+    (directory / "same name").symlink_to(root)
+    (directory / "root").symlink_to("same name")
 
 
 @pytest.mark.parametrize("user", ["1", "2"])

@@ -77,7 +77,7 @@ def home(tmp_path: Path) -> Path:
 
 
 @pytest.mark.root
-def test_file_is_safe_only_if_root_alone_can_change_it_and_every_folder_above(home: Path, tmp_path: Path) -> None:
+def test_file_is_safe_only_if_root_alone_can_change_it_and_every_directory_above(home: Path, tmp_path: Path) -> None:
     safe, link = tmp_path / "safe/run", tmp_path / "link"
     assert change_problem(str(safe)) == change_problem(f"{tmp_path}/missing/run") == replace_problem("/") == ""
     link.symlink_to(home / "bin")
@@ -173,9 +173,9 @@ def test_change_warns_about_the_paths_that_root_would_use(
     ],
 )
 def test_wrapper_does_not_hide_the_code_of_a_user(home: Path, command: str) -> None:
-    def problem(folder: Path) -> str:
-        (script := home.parent / "safe/script").write_text(f"#!/usr/bin/env {folder}/run\n")
-        words = command.replace("DIR", str(folder)).replace("SCRIPT", str(script))
+    def problem(directory: Path) -> str:
+        (script := home.parent / "safe/script").write_text(f"#!/usr/bin/env {directory}/run\n")
+        words = command.replace("DIR", str(directory)).replace("SCRIPT", str(script))
         return command_problem(shlex.split(f"/usr/bin/{words}"))
 
     assert "user nobody can change" in problem(home / "bin")
@@ -221,14 +221,14 @@ async def test_root_runs_no_fence_agent_that_a_user_can_replace(home: Path, tmp_
 
 
 @pytest.mark.root
-def test_root_loads_no_type_below_a_folder_of_a_user(home: Path) -> None:
+def test_root_loads_no_type_below_a_directory_of_a_user(home: Path) -> None:
     (home / "bin/own.py").touch()
     with pytest.raises(TypeUnusable, match="user nobody can change the directory"):
         load_from(home / "bin/own.py")
 
 
 @pytest.mark.root
-async def test_quorum_folder_of_a_user_is_refused_and_his_link_is_not_followed(home: Path, tmp_path: Path) -> None:
+async def test_quorum_directory_of_a_user_is_refused_and_his_link_is_not_followed(home: Path, tmp_path: Path) -> None:
     storage = Directory(home, limit_s=20)
     assert [one.code for one in await storage.check()] == ["quorum_directory_unsafe"]
     (home / "member").symlink_to(tmp_path / "safe")

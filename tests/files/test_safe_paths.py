@@ -7,63 +7,63 @@ import struct
 from pathlib import Path
 
 import pytest
-from user_folders import Folders
+from user_folders import Directories
 
 from quorate.files.paths import UnsafePath, locate_file, read_start
 
 pytestmark = pytest.mark.root
 
 
-def test_symlink_of_an_ordinary_user_is_not_followed(folders: Folders) -> None:
-    (folders.roots / "secret").write_text("secret")
-    at_the_end = folders.link_of_user(folders.users / "file", folders.roots / "secret")
-    on_the_way = folders.link_of_user(folders.users / "folder", folders.roots)
+def test_symlink_of_an_ordinary_user_is_not_followed(directories: Directories) -> None:
+    (directories.roots / "secret").write_text("secret")
+    at_the_end = directories.link_of_user(directories.users / "file", directories.roots / "secret")
+    on_the_way = directories.link_of_user(directories.users / "folder", directories.roots)
     for path in (at_the_end, on_the_way / "secret"):
         with pytest.raises(UnsafePath, match="link of user nobody"):
             read_start(str(path), 100)
 
 
-def test_symlink_of_root_is_followed_if_only_root_can_replace_it(folders: Folders) -> None:
-    (folders.roots / "real").mkdir()
-    (folders.roots / "real/file").write_text("content")
-    (folders.roots / "way").symlink_to("../roots/real")
-    assert read_start(str(folders.roots / "way/file"), 4) == b"cont"
-    (folders.users / "way").symlink_to(folders.roots / "real")
+def test_symlink_of_root_is_followed_if_only_root_can_replace_it(directories: Directories) -> None:
+    (directories.roots / "real").mkdir()
+    (directories.roots / "real/file").write_text("content")
+    (directories.roots / "way").symlink_to("../roots/real")
+    assert read_start(str(directories.roots / "way/file"), 4) == b"cont"
+    (directories.users / "way").symlink_to(directories.roots / "real")
     with pytest.raises(UnsafePath, match="other users can write"):
-        read_start(str(folders.users / "way/file"), 4)
+        read_start(str(directories.users / "way/file"), 4)
 
 
-def test_folder_like_tmp_protects_only_the_files_that_root_already_has_in_it(folders: Folders) -> None:
-    folders.roots.chmod(0o1777)
-    (folders.roots / "old").write_text("")
-    with locate_file(str(folders.roots / "old")) as old, locate_file(str(folders.roots / "new")) as new:
+def test_directory_like_tmp_protects_only_the_files_that_root_already_has_in_it(directories: Directories) -> None:
+    directories.roots.chmod(0o1777)
+    (directories.roots / "old").write_text("")
+    with locate_file(str(directories.roots / "old")) as old, locate_file(str(directories.roots / "new")) as new:
         assert (old.guarded, new.guarded) == (True, False)
-    folders.roots.chmod(0o777)
-    with locate_file(str(folders.roots / "old")) as old:
+    directories.roots.chmod(0o777)
+    with locate_file(str(directories.roots / "old")) as old:
         assert not old.guarded
 
 
-def test_folder_is_not_safe_if_its_access_list_lets_a_user_write(folders: Folders) -> None:
+def test_directory_is_not_safe_if_its_access_list_lets_a_user_write(directories: Directories) -> None:
     owner, user, group, mask, others = (1, 7, 0), (2, 7, 65534), (4, 5, 0), (16, 7, 0), (32, 5, 0)
     entries = b"".join(struct.pack("<HHI", *entry) for entry in (owner, user, group, mask, others))
     try:
-        os.setxattr(folders.roots, "system.posix_acl_access", struct.pack("<I", 2) + entries)
+        os.setxattr(directories.roots, "system.posix_acl_access", struct.pack("<I", 2) + entries)
     except OSError:
         pytest.skip("this file system has no access lists")
-    with locate_file(str(folders.roots / "file")) as place:
+    with locate_file(str(directories.roots / "file")) as place:
         assert not place.guarded
 
 
-def test_folder_of_root_is_not_safe_inside_a_folder_of_a_user(folders: Folders) -> None:
-    below = folders.users / "of-root"
+def test_directory_of_root_is_not_safe_inside_a_directory_of_a_user(directories: Directories) -> None:
+    below = directories.users / "of-root"
     below.mkdir()
     with locate_file(str(below / "file")) as place:
         assert not place.guarded, "the user can put another folder in its place"
 
 
 @pytest.mark.parametrize("kind", ["a pipe", "a device", "a directory"])
-def test_pipe_device_or_folder_is_refused_at_once_instead_of_a_file(folders: Folders, kind: str) -> None:
-    path = folders.users / "file"
+def test_pipe_device_or_directory_is_refused_at_once_instead_of_a_file(directories: Directories, kind: str) -> None:
+    path = directories.users / "file"
     if kind == "a pipe":
         os.mkfifo(path)
     elif kind == "a device":

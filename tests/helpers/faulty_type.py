@@ -56,7 +56,7 @@ def reports_numbers(of: Faulty) -> None:
     of.context.lock(5)  # type: ignore[arg-type]
 
 
-def changes_folder(_: Faulty) -> None:
+def changes_directory(_: Faulty) -> None:
     os.chdir("/proc/self/fd")
 
 

@@ -1,6 +1,6 @@
 """A fence agent for tests: a real program that uses the protocol of the fence-agents family.
 
-Its plugs are files in the folder of parameter `folder`, with the content `on` or `off`. Parameter `how` causes an
+Its plugs are files in the folder of parameter `directory`, with the content `on` or `off`. Parameter `how` causes an
 error:
 
 - `fail`: the device does not answer.
@@ -60,10 +60,10 @@ plug.write_text("off" if given["action"] == "off" else "on")
 """
 
 
-def install(folder: Path, name: str = "fence_of_tests") -> str:
+def install(directory: Path, name: str = "fence_of_tests") -> str:
     """Write the program into a folder. Return its name."""
-    folder.mkdir(parents=True, exist_ok=True)
-    program = folder / name
+    directory.mkdir(parents=True, exist_ok=True)
+    program = directory / name
     program.write_text(TEXT.replace("{python}", sys.executable))
     program.chmod(0o755)
     return name

@@ -24,12 +24,12 @@ LIMITS: Final = (
     "client.links.CONNECT_LIMIT_S",
     "start.ANSWER_LIMIT_S",
 )
-FOLDERS: Final = tuple(Path(__file__).parents[1] / name for name in ("api", "cli", "client", "node", "web"))
+DIRECTORIES: Final = tuple(Path(__file__).parents[1] / name for name in ("api", "cli", "client", "node", "web"))
 """The tests that talk to an API in their own process. Tests on real nodes need the real limits."""
 
 
 @pytest.fixture(autouse=True)
 def generous_limits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    if any(folder in request.path.parents for folder in FOLDERS):
+    if any(directory in request.path.parents for directory in DIRECTORIES):
         for limit in LIMITS:
             monkeypatch.setattr(f"quorate.{limit}", GENEROUS_S)

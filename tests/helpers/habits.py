@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from kit_cases import PASSWORD, REDIS_FOLDER
+from kit_cases import PASSWORD, REDIS_DIRECTORY
 from servers.postgresql_programs import PROGRAMS
 
 
@@ -97,7 +97,7 @@ HABITS: Final[dict[str, Habits | Without]] = {
         works=f"{_REDIS} set written 1",
         processes="^redis-server",
         reload=NO_RELOAD,
-        restart=f"kill $(pidof redis-server); cd {REDIS_FOLDER}/data; "
+        restart=f"kill $(pidof redis-server); cd {REDIS_DIRECTORY}/data; "
         "runuser -u redis -- redis-server --appendonly yes --daemonize yes",
         stop="kill $(pidof redis-server)",
     ),

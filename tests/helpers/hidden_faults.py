@@ -14,8 +14,8 @@ from tempfile import TemporaryDirectory
 import pytest
 from in_every_process import inner_faults, loop_watch
 
-_FOLDER = TemporaryDirectory(prefix="quorate-faults-")
-_FINDINGS = Path(_FOLDER.name) / "findings"
+_DIRECTORY = TemporaryDirectory(prefix="quorate-faults-")
+_FINDINGS = Path(_DIRECTORY.name) / "findings"
 _FINDINGS.touch()
 os.environ[loop_watch.FINDINGS] = str(_FINDINGS)
 os.environ[inner_faults.SWITCH] = str(_FINDINGS.with_name("inner-fault"))

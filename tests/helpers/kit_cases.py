@@ -78,15 +78,17 @@ def _redis_clients(command: str) -> ClientCommands:
     return ClientCommands(write=f"{command} sadd written $NUMBER", read=f"{command} smembers written")
 
 
-REDIS_FOLDER: Final = "/var/lib/quorate/redis"
-FOLDER_FOR_REDIS: Final = f"chmod 755 /var/lib/quorate; install -d -o redis {REDIS_FOLDER}; sync -f {REDIS_FOLDER}"
+REDIS_DIRECTORY: Final = "/var/lib/quorate/redis"
+DIRECTORY_FOR_REDIS: Final = (
+    f"chmod 755 /var/lib/quorate; install -d -o redis {REDIS_DIRECTORY}; sync -f {REDIS_DIRECTORY}"
+)
 REDIS_FOR_AGENT: Final = f"""
-mkdir -p {REDIS_FOLDER}/data
-cd {REDIS_FOLDER}
-printf 'port 6379\\nbind *\\nprotected-mode no\\nappendonly yes\\ndir {REDIS_FOLDER}/data\\n' > redis.conf
+mkdir -p {REDIS_DIRECTORY}/data
+cd {REDIS_DIRECTORY}
+printf 'port 6379\\nbind *\\nprotected-mode no\\nappendonly yes\\ndir {REDIS_DIRECTORY}/data\\n' > redis.conf
 chmod 755 /var/lib/quorate
-chown -R redis {REDIS_FOLDER}/data
-sync --file-system {REDIS_FOLDER}
+chown -R redis {REDIS_DIRECTORY}/data
+sync --file-system {REDIS_DIRECTORY}
 printf '10.77.1.%s\\n' '1 node1' '2 node2' '3 node3' > /etc/hosts
 printf '%s: files\\n' hosts passwd group > /etc/nsswitch.conf # no name server answers on these machines
 """
@@ -158,8 +160,8 @@ CASES: Final = {
         clients=POSTGRESQL_CLIENTS,
     ),
     "redis": Case(
-        properties={"password": PASSWORD, "data_folder": f"{REDIS_FOLDER}/data"},
-        preparation=FOLDER_FOR_REDIS,
+        properties={"password": PASSWORD, "data_folder": f"{REDIS_DIRECTORY}/data"},
+        preparation=DIRECTORY_FOR_REDIS,
         clients=_redis_clients(f"env REDISCLI_AUTH={PASSWORD} {REDIS}"),
     ),
     "systemd:": Case(
@@ -176,7 +178,7 @@ CASES: Final = {
     ),
     "ocf-replicated:": Case(
         member="heartbeat:redis",
-        properties={"config": f"{REDIS_FOLDER}/redis.conf"},
+        properties={"config": f"{REDIS_DIRECTORY}/redis.conf"},
         # A power loss can leave zeros in an append-only file. The agent does not remove them, so Redis would not start.
         preparation=REDIS_FOR_AGENT.replace("appendonly yes", "appendonly no"),
         clients=_redis_clients(REDIS),
@@ -206,7 +208,7 @@ def prepare(lab: Lab, machine: Machine, commands: str) -> None:
     assert done.returncode == 0, done.stderr
 
 
-def options_of(name: str, folder: Path) -> list[str]:
+def options_of(name: str, directory: Path) -> list[str]:
     """Return the options that set the properties of a case."""
     options: list[str] = []
     for key, value in BY_TYPE[name].properties.items():
@@ -214,6 +216,6 @@ def options_of(name: str, folder: Path) -> list[str]:
         assert definition is not None
         text = ",".join(map(str, value)) if isinstance(value, list) else value
         if definition.secret:
-            (folder / key).write_text(str(value))
-        options += ("--secret-file", f"{key}={folder / key}") if definition.secret else ("--set", f"{key}={text}")
+            (directory / key).write_text(str(value))
+        options += ("--secret-file", f"{key}={directory / key}") if definition.secret else ("--set", f"{key}={text}")
     return options

@@ -12,9 +12,9 @@ from pathlib import Path
 
 @contextlib.contextmanager
 def lookalike(
-    executable: str, folder: Path, *words: str, name: str = "", script: str = "", user: int | None = None
+    executable: str, directory: Path, *words: str, name: str = "", script: str = "", user: int | None = None
 ) -> Iterator[subprocess.Popen[bytes]]:
-    """Run a copy of the shell in `folder`. Its file is deleted, as after an upgrade of the package."""
+    """Run a copy of the shell in `directory`. Its file is deleted, as after an upgrade of the package."""
     with tempfile.TemporaryDirectory() as programs:
         Path(programs).chmod(0o755)
         file = Path(programs, executable)
@@ -22,7 +22,7 @@ def lookalike(
         if name:
             (file := file.with_name(name)).symlink_to(executable)
         command = (str(file), "-c", f"{script}\necho; read line", *words)
-        child = subprocess.Popen(command, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, user=user)
+        child = subprocess.Popen(command, cwd=directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, user=user)
     with child:
         assert child.stdout is not None
         child.stdout.readline()

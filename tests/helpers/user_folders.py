@@ -16,7 +16,7 @@ USER = "nobody"
 
 
 @dataclass(frozen=True)
-class Folders:
+class Directories:
     """`roots` belongs to root and everybody can read it. `users` belongs to an ordinary user."""
 
     roots: Path
@@ -35,11 +35,11 @@ class Folders:
 
 
 @pytest.fixture
-def folders() -> Iterator[Folders]:
+def directories() -> Iterator[Directories]:
     """Create both folders."""
     top = Path(tempfile.mkdtemp(prefix="quorate-"))
     top.chmod(0o755)
-    made = Folders(top / "roots", top / "users")
+    made = Directories(top / "roots", top / "users")
     made.roots.mkdir()
     made.users.mkdir()
     made.give(made.users)
@@ -47,6 +47,6 @@ def folders() -> Iterator[Folders]:
     shutil.rmtree(top)
 
 
-def files_below(folder: Path) -> dict[str, bytes]:
+def files_below(directory: Path) -> dict[str, bytes]:
     """Return the content of every file in a folder and the folders below it."""
-    return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+    return {str(path.relative_to(directory)): path.read_bytes() for path in directory.rglob("*") if path.is_file()}

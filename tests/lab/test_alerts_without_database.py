@@ -65,7 +65,7 @@ class Site(Cluster):
     """A cluster with one receiver of alerts and one monitor."""
 
     def received(self, path: str) -> list[dict[str, str]]:
-        lines = (line.partition(" ") for line in (self.lab.folder / "webhook").read_text().split("\n")[:-1])
+        lines = (line.partition(" ") for line in (self.lab.directory / "webhook").read_text().split("\n")[:-1])
         return [json.loads(body) for own, _, body in lines if own == path]
 
     def alerts(self, state: str) -> list[dict[str, str]]:
@@ -97,8 +97,8 @@ class Site(Cluster):
 def watched(name: str) -> Iterator[Site]:
     with namespaced(name) as scenario:
         site, lab = Site(scenario), scenario.lab
-        backends.start(lab.backend, lab.machine(CLIENT), (sys.executable, "-c", WEBHOOK), lab.folder / "webhook")
-        url, secret = f"http://{CLIENT_NETWORK.address(lab.machine(CLIENT).host)}:8099", lab.folder / "url"
+        backends.start(lab.backend, lab.machine(CLIENT), (sys.executable, "-c", WEBHOOK), lab.directory / "webhook")
+        url, secret = f"http://{CLIENT_NETWORK.address(lab.machine(CLIENT).host)}:8099", lab.directory / "url"
         secret.write_text(f"{url}/ops")
         quorate_output(lab, 1, "alert", "create", "ops", "--webhook", "-", "--secret-file", f"url={secret}")
         quorate_output(lab, 1, "alert", "create", "monitor", "--webhook", f"{url}/monitor", "--alive-every", "10s")

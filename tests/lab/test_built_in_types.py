@@ -11,7 +11,7 @@ import pytest
 from kit_cases import BY_TYPE, DISK, Case, empty_disk, options_of, prepare
 from real_nodes.made_labs import machine_alone, namespaced
 
-from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM
 from quorate.lab.type_check.on_machine import run_trial_on
 from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, ReplicaTrial, create_group, let_fail
@@ -54,7 +54,7 @@ def check_on_a_machine(name: str, tmp_path: Path) -> None:
 def test_replicated_type_passes_the_kit_with_each_kind_of_failure(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.delenv(FOLDER_ENVIRONMENT, raising=False)
+    monkeypatch.delenv(DIRECTORY_ENVIRONMENT, raising=False)
     clients = BY_TYPE[name].clients
     assert clients is not None
     words = ("resource", "type", "check", name, "--lab", "--json", "--write", clients.write, "--read", clients.read)

@@ -16,7 +16,7 @@ import pytest
 from promises import check_nothing_lost
 from test_replicated_database import COMMANDS, OPTIONS
 
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import default_directory
 from quorate.lab.scenario import PROGRAM
 from quorate.lab.type_check.replicas import check_replicas
 from quorate.resources.loading.own_types import load_from
@@ -60,7 +60,7 @@ def test_check_notices_a_type_that_acknowledges_too_early(tmp_path: Path) -> Non
 
 
 def test_interrupted_check_removes_its_machines_and_prints_no_traceback() -> None:
-    labs = default_folder("type-")
+    labs = default_directory("type-")
     before = set(labs.parent.glob(f"{labs.name}*"))
     words = (
         "resource",

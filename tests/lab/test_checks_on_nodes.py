@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd]
 
 NODES = ("node1", "node2", "node3")
 DROP = "add table ip lost; add chain ip lost echo { type filter hook input priority 0; icmp type 0 drop; }"
-FOLDER = "/run/small-disk"
+DIRECTORY = "/run/small-disk"
 
 
 @contextlib.contextmanager
@@ -95,11 +95,11 @@ def test_group_leaves_a_node_with_a_full_disk_and_fails_back(three_machines: Clu
     cluster = three_machines
     with contextlib.ExitStack() as undo:
         for node in NODES:
-            cluster.execute(node, "mount", "--mkdir", "-t", "tmpfs", "-o", "size=1m", "small", FOLDER)
-            undo.callback(cluster.execute, node, "umount", FOLDER)
-        with needing(cluster, f"free:{FOLDER}:50%", "--recovery", "3s") as began_s:
-            cluster.execute(PREFERRED_NODE, "fallocate", "-l", "800K", f"{FOLDER}/large")
+            cluster.execute(node, "mount", "--mkdir", "-t", "tmpfs", "-o", "size=1m", "small", DIRECTORY)
+            undo.callback(cluster.execute, node, "umount", DIRECTORY)
+        with needing(cluster, f"free:{DIRECTORY}:50%", "--recovery", "3s") as began_s:
+            cluster.execute(PREFERRED_NODE, "fallocate", "-l", "800K", f"{DIRECTORY}/large")
             other = cluster.until_answering(*cluster.others(PREFERRED_NODE))
-            cluster.execute(PREFERRED_NODE, "rm", f"{FOLDER}/large")
+            cluster.execute(PREFERRED_NODE, "rm", f"{DIRECTORY}/large")
             cluster.until_answering(PREFERRED_NODE)
             assert cluster.owners_since(began_s) == [other, PREFERRED_NODE]

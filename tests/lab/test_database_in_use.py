@@ -64,7 +64,7 @@ def use(scenario: Scenario) -> None:
     )
     for command in commands:
         words = ("sh", "-c", f"while sleep 1; do timeout 15 {command}; done")
-        backends.start(lab.backend, lab.machine(CLIENT), words, lab.folder / "users")
+        backends.start(lab.backend, lab.machine(CLIENT), words, lab.directory / "users")
 
 
 @pytest.fixture
@@ -97,11 +97,11 @@ def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: 
         checks = let_fail(trial, clients, len(trial.failures), print)
     check_nothing_lost([check for check in checks if "changes are missing" in check.fault])
     assert [check for check in checks if check.fault] == [], scenario.cli(1, "status")
-    assert "connection slots are reserved" in (lab.folder / "users").read_text()
+    assert "connection slots are reserved" in (lab.directory / "users").read_text()
 
     trial.wait_for_replicas()
     run_long(lab, "postgresql", "backup", "db")  # it waits until the primary has filled all gaps
-    logs = (file.read_text(errors="replace") for file in lab.folder.glob("node*/log/service.log*"))
+    logs = (file.read_text(errors="replace") for file in lab.directory.glob("node*/log/service.log*"))
     print(run_long(lab, "postgresql", "restore", "db", "--backup", backup_after_gaps(backup, logs), "--yes"))
     check_nothing_lost(clients.lost())
     trial.wait_for_replicas()

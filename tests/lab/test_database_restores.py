@@ -59,7 +59,7 @@ def test_replicas_follow_a_restore_also_one_that_was_down_with_newer_data(scenar
     check_rows(scenario, "1 3")
 
 
-def test_older_copy_in_the_data_folder_stays_if_a_person_adopts_it(scenario: Scenario) -> None:
+def test_older_copy_in_the_data_directory_stays_if_a_person_adopts_it(scenario: Scenario) -> None:
     node = owner(scenario)
     rows = sql(scenario, node, ROWS)
     scenario.cli(1, "group", "stop", "db", *WAIT)

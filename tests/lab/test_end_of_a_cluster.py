@@ -64,7 +64,7 @@ def test_cluster_stop_ends_every_node_and_groups_return_after_the_next_start(lab
     quorate_output(lab, 2, "cluster", "stop", "--wait")
     until("both have ended", lambda: values(lab) == [3, 3], LIMIT_S)
     assert lab.backend.processes(lab.machine(1)) == lab.backend.processes(lab.machine(2)) == []
-    logs = [(lab.folder / f"node{n}/root/var/log/quorate/service.log").read_text() for n in (1, 2)]
+    logs = [(lab.directory / f"node{n}/root/var/log/quorate/service.log").read_text() for n in (1, 2)]
     assert all("could not leave in time" not in log for log in logs), "both could write that they left"
     for number in (1, 2):
         lab.recipe(lambda _: None, PROGRAM).run(lab.machine(number))
@@ -81,7 +81,7 @@ def test_cluster_destroy_leaves_every_machine_without_a_cluster(lab: Lab) -> Non
     quorate_output(lab, 1, "cluster", "destroy", "--yes", "--wait", "--reason", "moved out")
     until("both machines are nothing", lambda: values(lab) == [1, 1], LIMIT_S)
     assert lab.backend.processes(lab.machine(1)) == lab.backend.processes(lab.machine(2)) == []
-    kept = lab.folder / "node2/root/var/lib/quorate.retired-node-2/identity.json"
+    kept = lab.directory / "node2/root/var/lib/quorate.retired-node-2/identity.json"
     assert kept.exists()
     assert str(kept.parent) in quorate_output(lab, 2, "node", "state")
 

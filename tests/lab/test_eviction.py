@@ -45,7 +45,7 @@ def until_voting(lab: Lab, *names: str, asked: int = 1) -> None:
 
 
 def root(lab: Lab, number: int) -> Path:
-    return lab.folder / f"node{number}" / "root"
+    return lab.directory / f"node{number}" / "root"
 
 
 def join(lab: Lab, number: int, asked: int, name: str = "") -> None:
@@ -98,11 +98,11 @@ def opens_database(lab: Lab, number: int, certificate: Path, key: Path) -> list[
     return found
 
 
-def sign_as(lab: Lab, number: int, folder: Path) -> tuple[Path, Path]:
+def sign_as(lab: Lab, number: int, directory: Path) -> tuple[Path, Path]:
     """Sign a certificate for node 1 with the authority on a machine; return the certificate and its key."""
     place = root(lab, number) / "var/lib/quorate/pki"
     authority, made = pki.read_authority(place, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.make_key()
-    files = folder / "forged.pem", folder / "forged.key"
+    files = directory / "forged.pem", directory / "forged.key"
     files[0].write_bytes(pki.sign_node(authority, pki.make_request(made, "node1"), "node1", ["127.0.0.1"]))
     files[1].write_bytes(made)
     return files

@@ -27,7 +27,7 @@ def lab(three_nodes: Lab) -> Lab:
 
 
 def obstacle(lab: Lab) -> Path:
-    return lab.folder / "obstacle"
+    return lab.directory / "obstacle"
 
 
 def stands(lab: Lab, owner: str) -> bool:

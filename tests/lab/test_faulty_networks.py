@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from in_soak import variant
 from real_nodes.cable import hear_announcements
-from real_nodes.made_labs import seen_from_here, state_folder
+from real_nodes.made_labs import seen_from_here, state_directory
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.adapters.etcd.log_end import read_log_end
@@ -245,8 +245,8 @@ def test_no_acknowledged_change_is_lost_when_all_nodes_lose_power(cluster: Clust
         assert "write 4" in cluster.scenario.cli("node3", "group", "show", GROUP, "--json")
         retired = list(disk.glob("*.retired-*"))
         assert bool(retired) == older, "only an older disk is replaced"
-        for folder in retired:
-            shutil.rmtree(folder, ignore_errors=True)
+        for directory in retired:
+            shutil.rmtree(directory, ignore_errors=True)
 
 
 @pytest.mark.soak
@@ -392,19 +392,19 @@ def take_snapshot(cluster: Cluster, node: str, part: str = "") -> Path:
 
     The member of the database stands still meanwhile, so that its log and its data file are of the same moment.
     """
-    copy, lab = cluster.lab.folder / node / "snapshot", cluster.lab
+    copy, lab = cluster.lab.directory / node / "snapshot", cluster.lab
     shutil.rmtree(copy, ignore_errors=True)
-    with state_folder(lab, node) as folder:
+    with state_directory(lab, node) as directory:
         backends.stop(backends.processes_by_role(lab.backend.processes(lab.machine(node))).get("etcd", ()))
         try:
-            return Path(shutil.copytree(folder / part, copy))
+            return Path(shutil.copytree(directory / part, copy))
         finally:
             lab.unfreeze(node)
 
 
 def set_back(cluster: Cluster, node: str, source: Path, part: str = "") -> None:
     """Replace the content of the state folder of a machine, or of a folder in it, by that of another folder."""
-    with state_folder(cluster.lab, node) as folder:
-        for item in (folder / part).iterdir():
+    with state_directory(cluster.lab, node) as directory:
+        for item in (directory / part).iterdir():
             shutil.rmtree(item) if item.is_dir() else item.unlink()
-        shutil.copytree(source, folder / part, dirs_exist_ok=True)
+        shutil.copytree(source, directory / part, dirs_exist_ok=True)

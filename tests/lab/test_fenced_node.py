@@ -29,18 +29,18 @@ def lab() -> Iterator[Lab]:
         yield made
 
 
-def know_agents(lab: Lab, folder: Path) -> None:
+def know_agents(lab: Lab, directory: Path) -> None:
     """Restart every service, so that it reads the folder of the fence agents. Running groups are not affected."""
-    install(folder)
+    install(directory)
     for machine in lab.plan.node_machines:
         settings = Path(lab.backend.environment(machine)[ROOT_ENVIRONMENT]) / "etc/quorate/node.toml"
         with settings.open("a") as file:
-            print(f'fence_agents = "{folder}"', file=file)
+            print(f'fence_agents = "{directory}"', file=file)
         lab.kill(machine.number, ["service"])
 
 
 def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab) -> None:
-    short = lab.folder.parent
+    short = lab.directory.parent
     until("all vote", lambda: all(shown(lab, "node", "show", f"node{n}").get("voter") for n in (1, 2, 3)), LIMIT_S)
     know_agents(lab, short / "agents")
     (short / "7").write_text("on")

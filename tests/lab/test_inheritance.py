@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import PROFILE, lab_folder, quorate, quorate_output, run_program, shown
+from real_nodes.made_labs import PROFILE, lab_directory, quorate, quorate_output, run_program, shown
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -31,9 +31,9 @@ SHOW_SELF = "echo $(id -un) $(nice) $(cat /proc/self/oom_score_adj) $(sed -n s,^
 def test_only_requests_to_the_outside_use_a_proxy_and_checks_have_no_priority(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("https_proxy", "HTTPS_PROXY", "ETCD_NAME", "OF_THE_SITE"):
         monkeypatch.setenv(name, "http://unchosen.invalid:1")
-    with lab_folder():
+    with lab_directory():
         lab = Lab.make("inherit", 2, PROFILE, namespaces=True, console=False)
-        client, requests = lab.machine(CLIENT), lab.folder / "proxy"
+        client, requests = lab.machine(CLIENT), lab.directory / "proxy"
         backends.start(lab.backend, client, (sys.executable, "-c", PROXY), requests)
         setting = f'proxy = "http://me:word@{CLIENT_NETWORK.address(client.host)}:3128"'
         dataclasses.replace(lab.recipe(lambda _: None, PROGRAM), settings=(setting,)).bring_up()

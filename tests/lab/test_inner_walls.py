@@ -35,7 +35,7 @@ def lab() -> Iterator[Lab]:
     """Three nodes, and a group whose program notes the folder of its node when it starts."""
     with on_loopback("d-walls", 3) as made:
         made.recipe(lambda _: None, PROGRAM).bring_up()
-        program = f"command_line=/bin/sh -c 'echo >> {made.folder.parent}/starts; exec sleep 86400'"
+        program = f"command_line=/bin/sh -c 'echo >> {made.directory.parent}/starts; exec sleep 86400'"
         quorate_output(made, 1, "group", "create", "app")
         words = ("--group", "app", "--type", "generic_application", "--set", program, "--set", f"user={OWN_USER}")
         quorate_output(made, 1, "resource", "create", "app", *words)
@@ -44,7 +44,7 @@ def lab() -> Iterator[Lab]:
 
 
 def starts(lab: Lab) -> int:
-    return len((lab.folder.parent / "starts").read_text())
+    return len((lab.directory.parent / "starts").read_text())
 
 
 def services(lab: Lab) -> list[int]:
@@ -96,7 +96,7 @@ def test_group_fails_over_while_every_task_that_is_not_essential_raises_errors(l
 
 @pytest.mark.shows("fencing")
 def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab: Lab) -> None:
-    short = lab.folder.parent
+    short = lab.directory.parent
     install(short / "agents")
     for machine in lab.plan.node_machines:
         with (Path(lab.backend.environment(machine)[ROOT_ENVIRONMENT]) / "etc/quorate/node.toml").open("a") as file:

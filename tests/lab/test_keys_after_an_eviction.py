@@ -43,7 +43,7 @@ def test_node_that_was_off_and_administrator_reconnect_after_keys_are_replaced(l
         lab, 1, "user", "certificate", "ann", "--role", "administrator", "--directory", str(profiles / "lab")
     )
     assert from_outside(tmp_path) == 0
-    accepted = [lab.folder / f"node{n}/root/var/lib/quorate/pki/node-ca.pem" for n in (1, 2, 4)]
+    accepted = [lab.directory / f"node{n}/root/var/lib/quorate/pki/node-ca.pem" for n in (1, 2, 4)]
     former = accepted[0].read_text()
     lab.power_off(2)
     until("node2 is missed", lambda: voters_up(lab) == ["node1", "node3", "node4"], LIMIT_S)

@@ -241,7 +241,7 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
     told = ["renamed from r to s", "depends on p", "does not depend on p", "leaving one", "joining two"]
     everywhere = [f"s: {line}" for line in told] + 2 * ["s: deleted"]
     until("it has heard everything", lambda: heard.read_text().splitlines() == everywhere, LIMIT_S)
-    logged = (lab.folder / "node1/root/var/log/quorate/service.log").read_text().splitlines()
+    logged = (lab.directory / "node1/root/var/log/quorate/service.log").read_text().splitlines()
     (line,) = [json.loads(line) for line in logged if "heard: joining two" in line]
     assert (line["resource_name"], line["type"]) == ("s", "misbehaving_types:HearsEverything")
     quorate_output(lab, 1, "group", "delete", "--stop", "one", "--yes")

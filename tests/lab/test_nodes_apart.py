@@ -47,7 +47,7 @@ def address(machine: Machine) -> str:
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     with on_loopback("d-apart", 3, "fast") as made:
-        Apart(made.plan, made.backend, made.folder, lambda _: None, PROGRAM).bring_up()
+        Apart(made.plan, made.backend, made.directory, lambda _: None, PROGRAM).bring_up()
         until("three nodes vote", lambda: len(shown(made, 1)["store"]["voters_up"]) == 3, LIMIT_S)
         yield made
 

@@ -33,7 +33,7 @@ def block(language: str) -> str:
 
 def numbers(cluster: Cluster, sentence: str) -> list[int]:
     """Return the numbers after a sentence in the logs of all nodes, in the order of the numbers."""
-    logs = "".join(log.read_text() for log in cluster.lab.folder.rglob("service.log"))
+    logs = "".join(log.read_text() for log in cluster.lab.directory.rglob("service.log"))
     return sorted(int(number) for number in re.findall(rf"{sentence} ([0-9]+)", logs))
 
 
@@ -76,7 +76,7 @@ def test_example_of_the_page_goes_on_counting_after_a_restart_of_the_service_and
     three_machines: Cluster,
 ) -> None:
     cluster = three_machines
-    program = cluster.lab.folder / "counter"
+    program = cluster.lab.directory / "counter"
     program.write_text(block("python").replace("/usr/lib/quorate/current/bin/python", sys.executable))
     for line in block("sh").replace(COUNTER, str(program)).replace("user=nobody", f"user={OWN_USER}").splitlines():
         match shlex.split(line):
@@ -102,25 +102,25 @@ def test_example_of_the_page_goes_on_counting_after_a_restart_of_the_service_and
 
 
 @pytest.fixture
-def redis_folder() -> Iterator[Path]:
+def redis_directory() -> Iterator[Path]:
     """A folder with the settings and data of redis, which the user redis can reach."""
     with tempfile.TemporaryDirectory(prefix="ocf", ignore_cleanup_errors=True) as name:
-        folder = Path(name)
-        folder.chmod(0o755)
-        (folder / "redis.conf").write_text(f'port 6379\nbind 127.0.0.1\ndir {folder}/data\nsave ""\n')
-        (folder / "data").mkdir()
-        shutil.chown(folder / "data", "redis", "redis")
-        yield folder
+        directory = Path(name)
+        directory.chmod(0o755)
+        (directory / "redis.conf").write_text(f'port 6379\nbind 127.0.0.1\ndir {directory}/data\nsave ""\n')
+        (directory / "data").mkdir()
+        shutil.chown(directory / "data", "redis", "redis")
+        yield directory
 
 
 @pytest.mark.needs("ocf", "redis")
 @pytest.mark.soak
 @pytest.mark.parametrize("moves", [False, True])
-def test_redis_is_promoted_by_its_agent(three_machines: Cluster, redis_folder: Path, *, moves: bool) -> None:
+def test_redis_is_promoted_by_its_agent(three_machines: Cluster, redis_directory: Path, *, moves: bool) -> None:
     cluster = three_machines
     cli = cluster.scenario.cli
     cli(1, "group", "create", "cache")
-    words = ("--set", f"config={redis_folder}/redis.conf", "--set", "user=redis")
+    words = ("--set", f"config={redis_directory}/redis.conf", "--set", "user=redis")
     cli(1, "resource", "create", "redis", "--group", "cache", "--type", "ocf:heartbeat:redis", *words)
     cli(1, "group", "start", "cache", "--wait")
     first = owner(cluster, "cache")

@@ -36,7 +36,7 @@ from servers.postgresql_programs import PROGRAMS, programs_of
 
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import WEB_SERVER, Scenario, is_web_server
@@ -294,11 +294,11 @@ def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable
 def machines() -> Iterator[Machines]:
     """A cluster with a fence device, in which all groups are online."""
     with with_systemd("random", 3) as lab:
-        (lab.folder / SHARED_FOLDER / AGENT).write_text(AGENT_PROGRAM)
+        (lab.directory / SHARED_DIRECTORY / AGENT).write_text(AGENT_PROGRAM)
         for node in NODES:
             shell(lab, node, PREPARE)
             sync_disk(lab, node)
-            (lab.folder / node / "log").symlink_to(lab.folder / SHARED_FOLDER / node)
+            (lab.directory / node / "log").symlink_to(lab.directory / SHARED_DIRECTORY / node)
         made = Machines(lab)
         shell(lab, "node1", FILL_DISK)
         Scenario(lab, print).bring_up()
@@ -331,7 +331,7 @@ def commands() -> Iterator[str]:
 
 
 def record(lab: Lab, group: Group) -> Path:
-    return lab.folder / f"{group.name}.jsonl"
+    return lab.directory / f"{group.name}.jsonl"
 
 
 def query(lab: Lab, group: Group, statement: str) -> list[str]:
@@ -431,7 +431,7 @@ def watched(lab: Lab, group: Group) -> Iterator[None]:
 def check_restore(lab: Lab, group: Group, backup: str) -> None:
     """Check that an old backup and the archive have every acknowledged row. No client may write any more."""
     run_long(lab, "postgresql", "backup", group.name)  # it waits until the primary has filled all gaps
-    logs = (file.read_text(errors="replace") for file in (lab.folder / SHARED_FOLDER).glob("node*/**/*.log"))
+    logs = (file.read_text(errors="replace") for file in (lab.directory / SHARED_DIRECTORY).glob("node*/**/*.log"))
     print(run_long(lab, "postgresql", "restore", group.name, "--backup", backup_after_gaps(backup, logs), "--yes"))
     check_rows(lab, group)
 

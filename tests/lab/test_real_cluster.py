@@ -52,7 +52,7 @@ def check_published_times(cluster: Cluster, began_s: float, is_off_s: float) -> 
 
     The formula adds two commits to the bound. They get the time of a lease: nodes that are slower lose their leases.
     """
-    entries, timings = failover_phases.read(cluster.lab.folder, began_s), cluster.timings
+    entries, timings = failover_phases.read(cluster.lab.directory, began_s), cluster.timings
     decided_s = next(e.at_s for e in entries if e.event == "assignment" and e.fields["group_name"] == GROUP)
     bound_s = cluster.scenario.ask("status")["takeover_bound_s"]
     assert bound_s == pytest.approx(timings.takeover_bound_s, abs=0.001)
@@ -113,7 +113,7 @@ def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster)
 @pytest.mark.soak
 def test_validation_waits_for_a_database_member_that_answers_late(cluster: Cluster) -> None:
     def has_asked() -> bool:
-        return any(entry.event == "validation" for entry in failover_phases.read(cluster.lab.folder, began_s))
+        return any(entry.event == "validation" for entry in failover_phases.read(cluster.lab.directory, began_s))
 
     with under_watch(cluster), ThreadPoolExecutor() as pool:
         began_s = cluster.lab.freeze(PREFERRED_NODE, "etcd")

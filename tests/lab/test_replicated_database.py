@@ -330,29 +330,29 @@ def test_replicas_follow_the_data_of_pg_upgrade_and_the_way_back(scenario: Scena
     scenario.cli(1, "group", "stop", "db", "--wait")
     for script in upgrade_scripts(PROGRAMS, PROGRAMS, f"{DISK}/data"):
         shell_on(scenario, node, script)
-    for folder in ("new", "replaced-1"):
+    for directory in ("new", "replaced-1"):
         scenario.cli(1, "group", "stop", "db", "--wait")
-        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--directory", f"{DISK}/data.{folder}", "--yes")
+        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--directory", f"{DISK}/data.{directory}", "--yes")
         scenario.cli(1, "group", "start", "db", "--wait")
         trial.wait_for_replicas()
         (identity,) = {answer_of(scenario, one, question) for one in ("node1", "node2", "node3")}
-        assert (identity.strip().isdigit(), identity == before) == (True, folder != "new")
+        assert (identity.strip().isdigit(), identity == before) == (True, directory != "new")
 
 
 @pytest.mark.soak
 def test_tablespace_works_on_all_replicas_and_in_a_new_copy(scenario: Scenario) -> None:
-    trial, folder = ReplicaTrial(scenario, "db", random.Random(1)), f"{DISK}/disk/space"
+    trial, directory = ReplicaTrial(scenario, "db", random.Random(1)), f"{DISK}/disk/space"
     trial.wait_for_replicas()
     primary = primary_of(scenario)
     first, second = (node for node in ("node1", "node2", "node3") if node != primary)
-    shell_on(scenario, primary, f"install -d -o postgres {folder}")
+    shell_on(scenario, primary, f"install -d -o postgres {directory}")
     shell_on(scenario, first, f"install -d -o postgres {DISK}/disk")
-    assert answer_of(scenario, primary, f"CREATE TABLESPACE space LOCATION '{folder}'") == ""
+    assert answer_of(scenario, primary, f"CREATE TABLESPACE space LOCATION '{directory}'") == ""
     assert answer_of(scenario, primary, "CREATE TABLE placed TABLESPACE space AS SELECT 1") == ""
     scenario.until("the status names the folder", lambda: "needs an empty directory" in str(scenario.ask("status")), 60)
-    shell_on(scenario, second, f"install -d -o postgres {folder}")
+    shell_on(scenario, second, f"install -d -o postgres {directory}")
     trial.wait_for_replicas()
-    shell_on(scenario, first, f"touch {DISK}/data/old {folder}/PG_*/ && rm {folder}/PG_*/*/*")
+    shell_on(scenario, first, f"touch {DISK}/data/old {directory}/PG_*/ && rm {directory}/PG_*/*/*")
     scenario.cli(1, "replica", "rebuild", "db", "--node", first, "--wait")
     assert shell_on(scenario, first, f"ls {DISK}/data").split().count("old") == 0
     for node in (first, second):

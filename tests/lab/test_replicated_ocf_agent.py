@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from kit_cases import REDIS_FOLDER, REDIS_FOR_AGENT
+from kit_cases import REDIS_DIRECTORY, REDIS_FOR_AGENT
 from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends
@@ -36,7 +36,7 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     for node in (1, 2, 3):
         on(cluster, node, "sh", "-ec", REDIS_FOR_AGENT)
     cli(1, "group", "create", "cache", "--preferred", "node1")
-    words = ("--acceptable-loss", "any", "--set", f"config={REDIS_FOLDER}/redis.conf")
+    words = ("--acceptable-loss", "any", "--set", f"config={REDIS_DIRECTORY}/redis.conf")
     cli(1, "resource", "create", "redis", "--group", "cache", "--type", "ocf-replicated:heartbeat:redis", *words)
     cli(1, "group", "start", "cache")
     wait_for(cluster, "primary", "complete", "complete")

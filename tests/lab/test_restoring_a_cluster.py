@@ -78,7 +78,7 @@ def test_after_an_authoritative_restore_every_node_has_the_restored_data(lab: La
 @pytest.mark.conformance("DB-08")
 def test_node_whose_files_were_replaced_by_old_ones_gets_the_current_data(lab: Lab, tmp_path: Path) -> None:
     stop(lab, 3)
-    state = next((lab.folder / "node3").rglob("identity.json")).parent
+    state = next((lab.directory / "node3").rglob("identity.json")).parent
     shutil.copytree(state, tmp_path / "kept", symlinks=True)
     lab.power_off(3)
     lab.power_on(3, PROGRAM)
@@ -152,7 +152,7 @@ def test_checkpoint_files_are_restored_before_the_resource_starts(lab: Lab, tmp_
 def test_damaged_database_member_is_rebuilt_without_a_command(lab: Lab) -> None:
     """Its file is truncated while the node is down. Etcd exits again and again."""
     stop(lab, 3)
-    (database,) = (lab.folder / "node3").rglob("store/node-3/member/snap/db")
+    (database,) = (lab.directory / "node3").rglob("store/node-3/member/snap/db")
     os.truncate(database, 8192)
     lab.power_off(3)
     lab.power_on(3, PROGRAM)

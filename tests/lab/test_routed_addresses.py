@@ -62,7 +62,9 @@ class Routed(Cluster):
         self.quorate(f"add {name} user=root --preferred node1,node2 {options}", "--program", program)
 
     def start(self, machine: str, *words: str) -> None:
-        backends.start(self.lab.backend, self.lab.machine(machine), words, self.lab.folder / f"{machine}-servers.log")
+        backends.start(
+            self.lab.backend, self.lab.machine(machine), words, self.lab.directory / f"{machine}-servers.log"
+        )
 
     def write(self, machine: str, path: str, text: str) -> None:
         self.execute(machine, "sh", "-c", 'printf %s "$1" >"$0"', path, text)

@@ -47,7 +47,7 @@ def disk() -> Iterator[SharedDisks]:
         scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         lab = scenario.lab
         made = SharedDisks(lab, (DISK,))
-        (lab.folder / "shared/writer.py").write_text(WRITER)
+        (lab.directory / "shared/writer.py").write_text(WRITER)
         for number in (1, 2):
             made.attach(number)
         owners = ("--possible-owner", "node1", "--possible-owner", "node2")
@@ -68,7 +68,7 @@ def disk() -> Iterator[SharedDisks]:
         quorate_output(lab, 1, "group", "start", "files", "--wait")
         yield made
     in_use = ("losetup", "--list", "--noheadings", "--output", "BACK-FILE")
-    until("no device is left", lambda: str(lab.folder) not in subprocess.check_output(in_use, text=True), LIMIT_S)
+    until("no device is left", lambda: str(lab.directory) not in subprocess.check_output(in_use, text=True), LIMIT_S)
 
 
 def run(disk: SharedDisks, number: int, *words: str) -> str:
@@ -83,15 +83,15 @@ def owner(disk: SharedDisks, ask: int) -> str:
 
 
 def check_that_nothing_is_lost(disk: SharedDisks, number: int) -> None:
-    confirmed = (disk.lab.folder / "shared/confirmed").read_text().splitlines()
+    confirmed = (disk.lab.directory / "shared/confirmed").read_text().splitlines()
     stored = set(run(disk, number, "cat", f"{POINT}/log").splitlines())
     assert len(confirmed) > 10
     check_nothing_lost([line for line in confirmed if line not in stored])
 
 
 def test_group_waits_for_a_proof_and_then_has_all_data_after_a_power_loss(disk: SharedDisks) -> None:
-    until("the program writes", (disk.lab.folder / "shared/confirmed").exists, LIMIT_S)
-    record = disk.lab.folder / "client.jsonl"
+    until("the program writes", (disk.lab.directory / "shared/confirmed").exists, LIMIT_S)
+    record = disk.lab.directory / "client.jsonl"
     with probing(disk.lab, f"{ADDRESS}:2049", record, ("--file", f"{SHARE}/log"), "quorate.lab.probes.nfs_prober"):
         until("the client of the share writes", lambda: sum(probe.ok for probe in read(record)) > 10, LIMIT_S)
         disk.power_off(1)
@@ -131,13 +131,13 @@ def test_frozen_node_is_really_switched_off_before_its_disk_is_used_elsewhere(di
     lab = disk.lab
     lab.heal()
     until("node2 is up", lambda: node_states(lab, 3).get("node2") == "up", LIMIT_S)
-    agent = lab.folder / "shared/agents" / AGENT
+    agent = lab.directory / "shared/agents" / AGENT
     agent.parent.mkdir()
     agent.write_text(AGENT_PROGRAM)
     agent.chmod(0o755)
-    folders = f"lowerdir={SHARED_POINT}/agents:/usr/sbin"
+    directories = f"lowerdir={SHARED_POINT}/agents:/usr/sbin"
     for number in (1, 2, 3):
-        run(disk, number, "mount", "-t", "overlay", "-o", folders, "overlay", "/usr/sbin")
+        run(disk, number, "mount", "-t", "overlay", "-o", directories, "overlay", "/usr/sbin")
     with power_switch(lab, disk.power_off):
         plugs = ("--node", "node1=node1", "--node", "node2=node2")
         quorate_output(lab, 3, "fence", "create", "power-switch", "--agent", AGENT, *plugs)

@@ -37,7 +37,7 @@ class Impatient(Recipe):
 @pytest.fixture
 def lab() -> Iterator[Lab]:
     with on_loopback("d-slow", 2) as made:
-        Impatient(made.plan, made.backend, made.folder, lambda _: None, PROGRAM).bring_up()
+        Impatient(made.plan, made.backend, made.directory, lambda _: None, PROGRAM).bring_up()
         until("both vote", lambda: len(voters_up(made)) == 2, LIMIT_S)
         yield made
 
@@ -45,7 +45,7 @@ def lab() -> Iterator[Lab]:
 @pytest.mark.soak
 @pytest.mark.conformance("ND-12")
 def test_node_ends_after_its_shutdown_limit_if_a_resource_does_not_stop(lab: Lab) -> None:
-    obstacle = lab.folder / "obstacle"
+    obstacle = lab.directory / "obstacle"
     quorate_output(lab, 1, "group", "create", "app", "--preferred", "node2,node1")
     words = ("--group", "app", "--type", "misbehaving_types:WillNotEnd", "--set", f"obstacle={obstacle}")
     quorate_output(lab, 1, "resource", "create", "part", *words)

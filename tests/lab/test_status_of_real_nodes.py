@@ -57,7 +57,7 @@ def whole(cluster: Cluster) -> Iterator[None]:
 
 def fault(cluster: Cluster) -> Path:
     """Return the file that lets the program or the stop of the test's group fail."""
-    return cluster.lab.folder / "fault"
+    return cluster.lab.directory / "fault"
 
 
 def make_group(cluster: Cluster, *words: str, command: str = "", online: bool = True) -> None:
@@ -131,7 +131,7 @@ def test_joining_node_is_admitted_after_the_proposed_wait(cluster: Cluster) -> N
 def test_node_with_an_older_release_is_admitted_with_the_proposed_version(cluster: Cluster) -> None:
     stop(cluster, "node3")
     machine, older = cluster.lab.machine("node3"), other_release(cluster, RELEASE - 1)
-    backends.start(cluster.lab.backend, machine, (*older, "node", "run"), cluster.lab.folder / "older_release.log")
+    backends.start(cluster.lab.backend, machine, (*older, "node", "run"), cluster.lab.directory / "older_release.log")
 
     def install() -> None:
         cluster.lab.power_off("node3")
@@ -183,13 +183,13 @@ def test_suspended_quarantine_ends_with_the_proposed_command(cluster: Cluster) -
 
 def other_release(cluster: Cluster, release: int) -> tuple[str, ...]:
     """Return the command line of a copy of Quorate that has another release number."""
-    folder = cluster.lab.folder / f"release{release}"
-    shutil.copytree(Path(quorate.__file__).parent, folder / "quorate", ignore=shutil.ignore_patterns("__pycache__"))
-    file = folder / "quorate/model/versions.py"
+    directory = cluster.lab.directory / f"release{release}"
+    shutil.copytree(Path(quorate.__file__).parent, directory / "quorate", ignore=shutil.ignore_patterns("__pycache__"))
+    file = directory / "quorate/model/versions.py"
     text, count = re.subn(r"RELEASE: Final = \d+", f"RELEASE: Final = {release}", file.read_text())
     assert count == 2, "the release, and the oldest release with which it works"
     file.write_text(text)
-    return ("env", f"PYTHONPATH={folder}", *PROGRAM)
+    return ("env", f"PYTHONPATH={directory}", *PROGRAM)
 
 
 # ---------------------------------------------------------------- groups and resources
@@ -276,7 +276,7 @@ def test_too_large_checkpoint_travels_after_the_limit_was_raised_as_proposed(clu
 
 def test_incomplete_forecast_is_completed_by_the_proposed_command(cluster: Cluster) -> None:
     """With three nodes and more than 333 groups, the status only searches. Without room, it checks about 170 groups."""
-    backup = cluster.lab.folder / "before.tar"
+    backup = cluster.lab.directory / "before.tar"
     cluster.scenario.cli(1, "cluster", "backup", "--to", str(backup))
 
     def set_memory(amount: int) -> None:
@@ -317,7 +317,7 @@ def test_failed_network_is_given_up_and_replaced_with_the_proposed_commands(clus
         cluster.scenario.cli(1, "network", "set", "client", "--role", "client")
 
 
-def test_scheduled_backup_succeeds_after_its_folder_was_created(cluster: Cluster) -> None:
+def test_scheduled_backup_succeeds_after_its_directory_was_created(cluster: Cluster) -> None:
     cluster.scenario.cli(1, "cluster", "set", "backup_interval_min=1", "backup_folder=/run/backups")
 
     def create() -> None:
@@ -374,7 +374,7 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
 
 def test_reinstalled_machine_joins_after_the_proposed_eviction_and_version(cluster: Cluster) -> None:
     lose(cluster, "node3")
-    (cluster.lab.folder / "node3" / machine_disk.FILE).unlink()
+    (cluster.lab.directory / "node3" / machine_disk.FILE).unlink()
     cluster.lab.power_on("node3", None)
     status, said = join(cluster, "node3")
     assert (status, "name_of_lost_node" in said) == (2, True), said

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from in_soak import first, variant
 
-from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.runtime.own_programs import python_module
 
 pytestmark = pytest.mark.root
@@ -42,13 +42,13 @@ class Faulty(ResourceType):
 """A type with one fault: its manifest hides that a mount stays if its programs end."""
 
 
-def check(folder: Path, file: Path, *options: str) -> dict[str, tuple[str, str]]:
+def check(directory: Path, file: Path, *options: str) -> dict[str, tuple[str, str]]:
     """Run `quorate resource type check --lab`. Return fault and remedy of each broken rule, without mere advice."""
     command = [*python_module("quorate"), "resource", "type", "check", str(file), "--lab", "--json", *options]
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv(FOLDER_ENVIRONMENT, str(folder / "lab"))
+        patch.setenv(DIRECTORY_ENVIRONMENT, str(directory / "lab"))
         done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert not (folder / "lab").exists(), "the machine is removed"
+    assert not (directory / "lab").exists(), "the machine is removed"
     checks = json.loads(done.stdout)["checks"]
     broken = {one["rule"]: (one["fault"], one["remedy"]) for one in checks if one["fault"] and not one.get("advice")}
     assert done.returncode == (1 if broken else 0), done.stderr

@@ -32,7 +32,7 @@ def upgrade(cluster: Cluster, count: int) -> None:
 def test_no_lease_ends_and_no_answer_is_missing_during_upgrades(three_machines: Cluster, count: int, busy: int) -> None:
     with under_watch(three_machines):
         lab, began_s = three_machines.lab, boot_time_s()
-        logs, programs = NodeLogs(lab.folder), group_processes(lab, lab.machine(PREFERRED_NODE))
+        logs, programs = NodeLogs(lab.directory), group_processes(lab, lab.machine(PREFERRED_NODE))
         with busy_programs(busy, limit_s=600.0) if busy else contextlib.nullcontext():
             upgrade(three_machines, count)
         assert logs.stops() == []

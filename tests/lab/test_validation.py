@@ -13,7 +13,7 @@ import pytest
 from quorate.core.validation.report import make_report
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM
 from quorate.node.config.settings import Settings
 from quorate.node.validation.asking import measure_machines
@@ -59,7 +59,7 @@ def validate_before_joining(lab: Lab, shared: Path) -> dict[str, Any]:
 
 @pytest.mark.conformance("VA-02")
 def test_machines_are_validated_before_they_are_members(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(FOLDER_ENVIRONMENT, str(tmp_path / "lab"))
+    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "lab"))
     try:
         lab = Lab.make("validation", 2, "fast", namespaces=True)
         block(lab, 2, "10.77.1.1")

@@ -64,7 +64,7 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
         install(cluster, 3, old)
         cluster.until_complete()
         with under_watch(cluster):
-            logs, programs = NodeLogs(lab.folder), group_processes(lab, lab.machine(PREFERRED_NODE))
+            logs, programs = NodeLogs(lab.directory), group_processes(lab, lab.machine(PREFERRED_NODE))
             for node in (1, 2, 3):
                 install(cluster, node, new)
             until("it is advised", lambda: "node upgrade" in remedy(cluster, "member_runs_former_etcd"), LIMIT_S)

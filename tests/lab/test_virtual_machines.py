@@ -65,7 +65,7 @@ def output_of_guest(lab: Lab, node: int) -> str:
 def lab() -> Iterator[Lab]:
     """Three nodes. The guest can run on the first two."""
     with namespaced("machines") as scenario:
-        made, shared = scenario.lab, Path(scenario.lab.folder / "shared")
+        made, shared = scenario.lab, Path(scenario.lab.directory / "shared")
         (shared / "disk").write_bytes(GUEST)
         (shared / "guest.xml").write_text(DEFINITION)
         machines = [made.machine(number) for number in (1, 2)]

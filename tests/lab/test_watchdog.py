@@ -37,7 +37,7 @@ def without_means(lab: Lab) -> str:
 @pytest.mark.shows("watchdog")
 def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_nodes: Lab) -> None:
     lab = three_nodes
-    dog = lab.folder / "dog"
+    dog = lab.directory / "dog"
     dog.touch()
     machine = lab.machine(3)
     settings = Path(lab.backend.environment(machine)[ROOT_ENVIRONMENT]) / "etc/quorate/node.toml"
@@ -56,7 +56,7 @@ def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_
     until("it is out", lambda: shown(lab, "node", "show", "node3").get("state") == "down", LIMIT_S)
     until("the group has gone", lambda: shown(lab, "group", "show", "db").get("owner") != "node3", LIMIT_S)
     signalled_at = float(str(told(dog)["signalled_at"]))
-    taken = [entry.at_s for entry in failover_phases.read(lab.folder, frozen_s) if entry.event == "assignment"]
+    taken = [entry.at_s for entry in failover_phases.read(lab.directory, frozen_s) if entry.event == "assignment"]
     lease_over_s = frozen_s + PROFILES[lab.plan.profile].declaration_wait_s  # until then, the sentinel could signal
     assert min(taken) > lease_over_s + TIMEOUT_S, "a device would have reset the machine by then"
     assert shown(lab, "node", "show", "node3")["proof"] == "watchdog"

@@ -194,9 +194,9 @@ def test_an_address_that_no_interface_can_have_is_refused(address: str) -> None:
     assert [problem.code for problem in found] == ["property_form"]
 
 
-@pytest.mark.parametrize("folder", ["srv/web", "./web", "~/web", "$HOME/web", "%HOME%"])
-def test_a_working_folder_that_is_relative_or_a_variable_is_refused(folder: str) -> None:
+@pytest.mark.parametrize("directory", ["srv/web", "./web", "~/web", "$HOME/web", "%HOME%"])
+def test_a_working_directory_that_is_relative_or_a_variable_is_refused(directory: str) -> None:
     found = check_properties(
-        generic_application.MANIFEST, {"command_line": "x", "user": "nobody", "CurrentDirectory": folder}
+        generic_application.MANIFEST, {"command_line": "x", "user": "nobody", "CurrentDirectory": directory}
     )
     assert [problem.code for problem in found] == ["property_form"]

@@ -24,15 +24,15 @@ LOCK = f"packaging/locks/{platform.machine()}.json"
 
 @pytest.fixture
 def clone(tmp_path: Path) -> Iterator[Path]:
-    output_of("git", "clone", "--quiet", ROOT, folder := tmp_path / "clone")
-    yield folder
-    output_of("rm", "-rf", "--one-file-system", folder)  # more than a gigabyte
+    output_of("git", "clone", "--quiet", ROOT, directory := tmp_path / "clone")
+    yield directory
+    output_of("rm", "-rf", "--one-file-system", directory)  # more than a gigabyte
 
 
 @pytest.fixture
 def clone_with_tools(clone: Path) -> Path:
-    for folder in (ROOT / "build/inputs", clone / "build"):
-        folder.mkdir(parents=True, exist_ok=True)
+    for directory in (ROOT / "build/inputs", clone / "build"):
+        directory.mkdir(parents=True, exist_ok=True)
     (clone / "build/inputs").symlink_to(ROOT / "build/inputs")
     return clone
 

@@ -38,9 +38,9 @@ def shell(script: str) -> str:
 @pytest.fixture(scope="module")
 def clone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """The working files with a tag, and a key for signatures."""
-    folder = tmp_path_factory.mktemp("clone")
+    directory = tmp_path_factory.mktemp("clone")
     shell(f"""
-        cd {ROOT}; git ls-files -z | xargs -0 cp --parents -t {folder}; mkdir -p build/inputs; cd {folder}
+        cd {ROOT}; git ls-files -z | xargs -0 cp --parents -t {directory}; mkdir -p build/inputs; cd {directory}
         sed -i 's/(not released)/(2026-01-01)/' CHANGELOG.md
         git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm release
         git tag v{VERSION}
@@ -48,8 +48,8 @@ def clone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         printf '#!/bin/sh\\n' >scripts/setup  # it would install this folder into the environment
         mkdir -m 700 keys; GNUPGHOME=$PWD/keys gpg -q --batch --passphrase '' --quick-gen-key test ed25519
     """)
-    yield folder
-    shell(f"GNUPGHOME={folder}/keys gpgconf --kill all")
+    yield directory
+    shell(f"GNUPGHOME={directory}/keys gpgconf --kill all")
 
 
 @pytest.fixture(scope="module")
@@ -60,9 +60,9 @@ def release(clone: Path) -> Path:
 @pytest.fixture(scope="module")
 def program(release: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The folder of the program, from the RPM."""
-    folder = tmp_path_factory.mktemp("rpm")
-    shell(f"cd {folder}; rpm2archive -n - <$(ls {release}/*.rpm) | tar -x")
-    return folder / "usr/lib/quorate/package"
+    directory = tmp_path_factory.mktemp("rpm")
+    shell(f"cd {directory}; rpm2archive -n - <$(ls {release}/*.rpm) | tar -x")
+    return directory / "usr/lib/quorate/package"
 
 
 def test_wrong_tag_is_refused_with_all_problems(clone: Path) -> None:
@@ -97,10 +97,10 @@ def test_every_component_is_listed_and_has_its_licence(release: Path, program: P
     for one in components:
         name = one["name"]
         if one["purl"].startswith("pkg:pypi/"):
-            (folder,) = (
+            (directory,) = (
                 path for path in program.rglob("*.dist-info") if f"\nName: {name}\n" in (path / "METADATA").read_text()
             )
-            assert [path for path in folder.rglob("*") if re.match("LICEN[CS]E|COPYING", path.name)], name
+            assert [path for path in directory.rglob("*") if re.match("LICEN[CS]E|COPYING", path.name)], name
         else:
             assert (program / "licences" / name).exists() or (program / "licences/etcd" / name).exists()
 

@@ -101,9 +101,9 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return build_package(tmp_path_factory.mktemp("package"), VERSION)
 
 
-def make_system(folder: Path, release: str) -> Path:
-    output_of("mmdebstrap", "--variant=minbase", f"--include={SYSTEM}", release, folder / "root")
-    return folder / "root"
+def make_system(directory: Path, release: str) -> Path:
+    output_of("mmdebstrap", "--variant=minbase", f"--include={SYSTEM}", release, directory / "root")
+    return directory / "root"
 
 
 @contextlib.contextmanager

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from kit_cases import REDIS_FOLDER, REDIS_FOR_AGENT
+from kit_cases import REDIS_DIRECTORY, REDIS_FOR_AGENT
 from real_nodes.built_packages import ROOT, build_package, bundled_etcd, execute, install
 from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
@@ -34,13 +34,13 @@ LIMIT_S = 120.0
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86396.5"'
 
 
-def former_sources(folder: Path) -> Path:
+def former_sources(directory: Path) -> Path:
     """Return a folder with the earlier release, which uses the libraries of this environment."""
-    folder.mkdir()
+    directory.mkdir()
     archive = subprocess.run(["git", "archive", FORMER_COMMIT], cwd=ROOT, capture_output=True, check=True).stdout
-    subprocess.run(["tar", "-x"], cwd=folder, input=archive, check=True)
-    (folder / ".venv").symlink_to(ROOT / ".venv")
-    return folder
+    subprocess.run(["tar", "-x"], cwd=directory, input=archive, check=True)
+    (directory / ".venv").symlink_to(ROOT / ".venv")
+    return directory
 
 
 def versions(lab: Lab, asked: int, of: str = "version") -> dict[str, str]:
@@ -59,8 +59,8 @@ def move_to_each(lab: Lab, asked: int) -> None:
 
 @pytest.fixture(scope="module")
 def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("former")
-    return build_package(folder, FORMER, "--local", sources=former_sources(folder / "sources"))
+    directory = tmp_path_factory.mktemp("former")
+    return build_package(directory, FORMER, "--local", sources=former_sources(directory / "sources"))
 
 
 @pytest.fixture(scope="module")
@@ -129,7 +129,7 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(former:
             "group create cache --preferred node1",
             (
                 "resource create redis --group cache --type ocf-replicated:heartbeat:redis --acceptable-loss any "
-                f"--set config={REDIS_FOLDER}/redis.conf"
+                f"--set config={REDIS_DIRECTORY}/redis.conf"
             ),
             "group create app --preferred node3",
             f"resource create sleeper --group app {A_PROGRAM}",

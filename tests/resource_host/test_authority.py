@@ -26,17 +26,17 @@ async def credentials(node: str, held: NodeKeys = FIRST, resource_id: str = "db"
     return await DerivedAuthority(resource_id, node, lambda: key_file(held)).credentials("replica")
 
 
-def connects(folder: Path, server: Credentials, client: Credentials) -> bool:
+def connects(directory: Path, server: Credentials, client: Credentials) -> bool:
     """Return True if both accept the certificate of the other one."""
     ends, there, back = list[ssl.SSLObject](), ssl.MemoryBIO(), ssl.MemoryBIO()
     for own, is_server, pipes in ((client, False, (back, there)), (server, True, (there, back))):
-        (folder / "own").write_text(own.certificate + own.key)
-        (folder / "accepted").write_text(own.authorities + own.revocation_lists)
+        (directory / "own").write_text(own.certificate + own.key)
+        (directory / "accepted").write_text(own.authorities + own.revocation_lists)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if is_server else ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_REQUIRED
         context.verify_flags = ssl.VERIFY_X509_STRICT | ssl.VERIFY_CRL_CHECK_CHAIN
-        context.load_cert_chain(folder / "own")
-        context.load_verify_locations(folder / "accepted")
+        context.load_cert_chain(directory / "own")
+        context.load_verify_locations(directory / "accepted")
         ends.append(context.wrap_bio(*pipes, server_side=is_server))
     try:
         for end in ends * 2:

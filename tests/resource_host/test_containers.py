@@ -39,52 +39,54 @@ Killed containers leave folders in /run/crun, which must not be those of this ma
 @pytest.fixture(scope="module")
 def archive() -> Iterator[Path]:
     """An archive with the image."""
-    with short_folder() as folder:
-        yield make_archive(folder)
+    with short_directory() as directory:
+        yield make_archive(directory)
 
 
-def make_archive(folder: Path) -> Path:
-    (folder / "files/bin").mkdir(parents=True)
-    shutil.copy("/bin/busybox", folder / "files/bin/sh")
+def make_archive(directory: Path) -> Path:
+    (directory / "files/bin").mkdir(parents=True)
+    shutil.copy("/bin/busybox", directory / "files/bin/sh")
     subprocess.run(
-        ("tar", "--create", "--directory", folder / "files", "--file", folder / "files.tar", "."), check=True
+        ("tar", "--create", "--directory", directory / "files", "--file", directory / "files.tar", "."), check=True
     )
-    podman = write_podman(folder)
-    subprocess.run((podman, "import", "--quiet", folder / "files.tar", IMAGE), check=True, capture_output=True)
-    subprocess.run((podman, "save", "--quiet", "--output", folder / "archive", IMAGE), check=True, capture_output=True)
-    return folder / "archive"
+    podman = write_podman(directory)
+    subprocess.run((podman, "import", "--quiet", directory / "files.tar", IMAGE), check=True, capture_output=True)
+    subprocess.run(
+        (podman, "save", "--quiet", "--output", directory / "archive", IMAGE), check=True, capture_output=True
+    )
+    return directory / "archive"
 
 
-def write_podman(folder: Path) -> Path:
-    path = folder / "podman"
-    path.write_text(PODMAN.format(folder))
+def write_podman(directory: Path) -> Path:
+    path = directory / "podman"
+    path.write_text(PODMAN.format(directory))
     path.chmod(0o755)
     return path
 
 
 @contextlib.contextmanager
-def short_folder() -> Iterator[Path]:
+def short_directory() -> Iterator[Path]:
     """A folder with a short name, as Podman demands."""
     with tempfile.TemporaryDirectory(prefix="box", ignore_cleanup_errors=True) as made:
         yield Path(made)
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    with short_folder() as made:
+def directory() -> Iterator[Path]:
+    with short_directory() as made:
         write_podman(made)
         yield made
 
 
 @pytest.fixture
-def host(folder: Path) -> Iterator[HostUnderTest]:
-    with start_host(folder) as running:
+def host(directory: Path) -> Iterator[HostUnderTest]:
+    with start_host(directory) as running:
         yield running
 
 
-def start_host(folder: Path) -> HostUnderTest:
+def start_host(directory: Path) -> HostUnderTest:
     return HostUnderTest(
-        folder, prefix=("unshare", "--mount", "--propagation", "private", "sh", "-c", MACHINE, str(folder))
+        directory, prefix=("unshare", "--mount", "--propagation", "private", "sh", "-c", MACHINE, str(directory))
     )
 
 
@@ -115,12 +117,14 @@ WAITS = 'trap "echo stopped; exit" TERM; echo $NAME in $QUORATE_RESOURCE; while 
 
 
 @pytest.mark.shows("container")
-def test_container_runs_from_an_archive_and_is_asked_to_stop(host: HostUnderTest, archive: Path, folder: Path) -> None:
+def test_container_runs_from_an_archive_and_is_asked_to_stop(
+    host: HostUnderTest, archive: Path, directory: Path
+) -> None:
     service = host.connect()
     script = f"echo $NAME > /data/name; {WAITS}"
-    service.send(opened(archive, script, environment=[f"NAME={BOX}"], volumes=[f"{folder}:/data"]), Online("r", 1))
+    service.send(opened(archive, script, environment=[f"NAME={BOX}"], volumes=[f"{directory}:/data"]), Online("r", 1))
     service.state(ReportedState.ONLINE)
-    assert (folder / "name").read_text() == f"{BOX}\n"
+    assert (directory / "name").read_text() == f"{BOX}\n"
     service.send(Offline("r", 1))
     logged(service, "stopped")
     service.state(ReportedState.OFFLINE)
@@ -128,7 +132,9 @@ def test_container_runs_from_an_archive_and_is_asked_to_stop(host: HostUnderTest
     assert f"{BOX} in r" in [report.text for report in service.seen if isinstance(report, LogRecord)]
 
 
-def test_container_that_was_killed_with_its_host_is_replaced(host: HostUnderTest, archive: Path, folder: Path) -> None:
+def test_container_that_was_killed_with_its_host_is_replaced(
+    host: HostUnderTest, archive: Path, directory: Path
+) -> None:
     service = host.connect()
     service.send(opened(archive, WAITS, environment=[f"NAME={BOX}"]), Online("r", 1))
     service.state(ReportedState.ONLINE)
@@ -136,7 +142,7 @@ def test_container_that_was_killed_with_its_host_is_replaced(host: HostUnderTest
     host.process.kill()
     host.wait()
     wait_until(lambda: not runs(BOX))  # the kernel ends the container soon after its host
-    with start_host(folder) as next_host:
+    with start_host(directory) as next_host:
         service = next_host.connect()
         service.send(opened(archive, WAITS, environment=[f"NAME={BOX}"]), Online("r", 2))
         service.state(ReportedState.ONLINE)
@@ -149,10 +155,10 @@ def test_end_of_a_container_is_a_failure_with_its_exit_code(host: HostUnderTest,
     assert "exit code 7" in service.state(ReportedState.FAILED).detail
 
 
-def test_user_who_owns_a_folder_above_a_volume_cannot_give_the_container_another_folder(
-    host: HostUnderTest, archive: Path, folder: Path
+def test_user_who_owns_a_directory_above_a_volume_cannot_give_the_container_another_directory(
+    host: HostUnderTest, archive: Path, directory: Path
 ) -> None:
-    system, home = folder / "system", folder / "home"
+    system, home = directory / "system", directory / "home"
     system.mkdir()
     home.mkdir()
     shutil.chown(home, "nobody")
@@ -166,12 +172,12 @@ def test_user_who_owns_a_folder_above_a_volume_cannot_give_the_container_another
     assert f"volumes is not safe: user nobody can change the directory {home};" in str(end)
 
 
-def test_archive_that_a_user_can_replace_is_not_imported(host: HostUnderTest, archive: Path, folder: Path) -> None:
-    shutil.chown(shutil.copy(archive, folder / "upload"), "nobody")
+def test_archive_that_a_user_can_replace_is_not_imported(host: HostUnderTest, archive: Path, directory: Path) -> None:
+    shutil.chown(shutil.copy(archive, directory / "upload"), "nobody")
     service = host.connect()
-    service.send(opened(folder / "upload", WAITS), Prepare("r"), Online("r", 1))
+    service.send(opened(directory / "upload", WAITS), Prepare("r"), Online("r", 1))
     assert "archive is not safe: user nobody can change" in service.state(ReportedState.CANNOT_HERE).detail
-    assert not (folder / "images").exists()
+    assert not (directory / "images").exists()
 
 
 def test_options_that_the_cluster_decides_about_are_refused(host: HostUnderTest, archive: Path) -> None:

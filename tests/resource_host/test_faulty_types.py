@@ -69,7 +69,7 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServiceEnd]:
         ("online raises_unreadable_text", "failed", "cannot read caf?"),
         ("online reports_numbers", "online", ""),
         ("online reports_without_end", "online", ""),
-        ("online changes_folder", "online", ""),
+        ("online changes_directory", "online", ""),
         ("online starts_threads", "online", ""),
         ("looks_alive raises", "online", ""),
         ("is_alive returns nothing", "failed", "is_alive returned None, and not True or False"),
@@ -110,16 +110,16 @@ def test_result_of_an_operation_that_cannot_be_sent_is_a_problem(service: Servic
 
 
 @contextlib.contextmanager
-def own_host(folder: Path) -> Iterator[HostUnderTest]:
+def own_host(directory: Path) -> Iterator[HostUnderTest]:
     """Run a resource host that runs only one resource."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PYTHONPATH", str(HELPERS), prepend=":")
-        with HostUnderTest(folder, name="own-r") as host:
+        with HostUnderTest(directory, name="own-r") as host:
             yield host
 
 
 @pytest.fixture
-def folder(tmp_path: Path) -> Iterator[Path]:
+def directory(tmp_path: Path) -> Iterator[Path]:
     """The folder of a resource host. What its type has started is ended, as the next host of this name would do."""
     yield tmp_path
     with contextlib.suppress(FileNotFoundError):
@@ -146,8 +146,8 @@ def own_processes() -> list[int]:
 
 
 @pytest.mark.skipif(bool(refusal("pids")), reason="this machine does not let tests make control groups")
-def test_processes_that_a_type_starts_by_itself_are_limited_and_end_with_the_resource(folder: Path) -> None:
-    with own_host(folder) as host:
+def test_processes_that_a_type_starts_by_itself_are_limited_and_end_with_the_resource(directory: Path) -> None:
+    with own_host(directory) as host:
         service = host.connect()
         forking = come_online(service, "forks_without_end", "s")
         assert "online raised BlockingIOError" in forking.detail
@@ -161,15 +161,15 @@ def test_processes_that_a_type_starts_by_itself_are_limited_and_end_with_the_res
         assert own_processes() == []
         assert come_online(service, "starts_program_itself").state.value == "online"
     assert len(own_processes()) == 1
-    with own_host(folder) as host:
+    with own_host(directory) as host:
         host.connect()
         assert own_processes() == [], "a new host ends what a killed one has left"
         host.process.send_signal(signal.SIGTERM)
         assert host.wait() == 0
 
 
-def test_type_without_end_of_its_memory_fails_and_a_blocked_event_loop_ends_its_host(folder: Path) -> None:
-    with own_host(folder) as host:
+def test_type_without_end_of_its_memory_fails_and_a_blocked_event_loop_ends_its_host(directory: Path) -> None:
+    with own_host(directory) as host:
         service = host.connect()
         assert come_online(service, "takes_memory", "s").detail == "online raised MemoryError()"
         assert come_online(service, "blocks_on_signal", limit_ms=2000).state.value == "online"
@@ -177,7 +177,7 @@ def test_type_without_end_of_its_memory_fails_and_a_blocked_event_loop_ends_its_
         assert host.wait() == EXIT_DEADLOCK
 
 
-def test_host_ends_if_a_type_closes_its_descriptors(folder: Path) -> None:
-    with own_host(folder) as host, contextlib.suppress(ConnectionResetError):
+def test_host_ends_if_a_type_closes_its_descriptors(directory: Path) -> None:
+    with own_host(directory) as host, contextlib.suppress(ConnectionResetError):
         come_online(host.connect(), "closes_descriptors")
     assert host.wait() != 0

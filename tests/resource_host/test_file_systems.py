@@ -184,7 +184,7 @@ def test_mount_point_may_be_a_link_of_root_but_not_of_another_user(
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
-def test_user_who_renames_a_folder_above_the_mount_gets_no_mount_on_the_system(
+def test_user_who_renames_a_directory_above_the_mount_gets_no_mount_on_the_system(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
 ) -> None:
     system, home = tmp_path / "system", tmp_path / "home"
@@ -229,7 +229,7 @@ def test_process_that_has_the_number_of_a_former_holder_gets_no_signal(disk: tup
         assert (program.wait(), other.wait()) == (-signal.SIGKILL, -signal.SIGTERM)
 
 
-def test_unmount_does_not_follow_a_link_that_has_replaced_a_folder_above_the_mount(tmp_path: Path) -> None:
+def test_unmount_does_not_follow_a_link_that_has_replaced_a_directory_above_the_mount(tmp_path: Path) -> None:
     for name in ("home", "system"):
         mount("--mkdir", "-t", "tmpfs", name, tmp_path / name / "data")
     found = mount_of(tmp_path / "home/data")

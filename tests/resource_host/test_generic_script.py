@@ -87,8 +87,8 @@ def host(tmp_path: Path) -> Iterator[HostUnderTest]:
         yield running
 
 
-def service_of(folder: Path, **settings: PropertyValue) -> Open:
-    script = folder / "service"
+def service_of(directory: Path, **settings: PropertyValue) -> Open:
+    script = directory / "service"
     script.write_text(SERVICE)
     script.chmod(0o755)
     properties: dict[str, PropertyValue] = {"script": str(script), "user": OWN_USER, "environment": ["WORD=hello"]}

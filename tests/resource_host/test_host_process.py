@@ -23,7 +23,7 @@ from real_nodes.host_under_test import (
     wait_until_ended,
 )
 from real_nodes.real_processes import wait_until
-from user_folders import Folders
+from user_folders import Directories
 
 from quorate.adapters.process.output import MAX_LINES
 from quorate.adapters.sealing import new_key, read_keyring_file
@@ -141,12 +141,14 @@ def test_program_that_ends_is_reported_as_failed_with_the_cause(host: HostUnderT
 
 @pytest.mark.root
 @pytest.mark.parametrize("kind", ["a pipe", "a symbolic link", "a directory"])
-def test_unusable_pid_file_makes_only_its_own_resource_fail(host: HostUnderTest, folders: Folders, kind: str) -> None:
-    path = folders.users / "pid"
+def test_unusable_pid_file_makes_only_its_own_resource_fail(
+    host: HostUnderTest, directories: Directories, kind: str
+) -> None:
+    path = directories.users / "pid"
     if kind == "a pipe":
         os.mkfifo(path)
     elif kind == "a symbolic link":
-        folders.link_of_user(path, Path("/dev/zero"))
+        directories.link_of_user(path, Path("/dev/zero"))
     else:
         path.mkdir()
     service = host.connect()

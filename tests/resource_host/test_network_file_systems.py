@@ -30,10 +30,10 @@ USER = "import os, sys, time; file = open(sys.argv[1] + '/used', 'w'); print('us
 class Server:
     """An SFTP server that sshfs starts itself, without a connection."""
 
-    def __init__(self, folder: Path) -> None:
-        self.exported, self._program = folder / "exported", folder / "server"
+    def __init__(self, directory: Path) -> None:
+        self.exported, self._program = directory / "exported", directory / "server"
         self.exported.mkdir()
-        self.pid = folder / "pid"
+        self.pid = directory / "pid"
         self._program.write_text(f"#!/bin/sh\necho $$ > {self.pid}\nexec /usr/lib/openssh/sftp-server\n")
         self._program.chmod(0o755)
         self.source = f"files.example:{self.exported}"

@@ -148,15 +148,15 @@ def free_port() -> int:
 
 
 @contextlib.contextmanager
-def dns_server(folder: Path, port: int) -> Iterator[None]:
+def dns_server(directory: Path, port: int) -> Iterator[None]:
     """Run a DNS server for the zone example.test."""
-    (folder / "zone").write_text(ZONE)
-    (folder / "named.conf").write_text(CONFIGURATION.format(folder=folder, port=port, key=KEY))
-    with (folder / "named.log").open("wb") as log:
-        server = subprocess.Popen(("named", "-g", "-n", "1", "-c", folder / "named.conf"), stderr=log)
+    (directory / "zone").write_text(ZONE)
+    (directory / "named.conf").write_text(CONFIGURATION.format(folder=directory, port=port, key=KEY))
+    with (directory / "named.log").open("wb") as log:
+        server = subprocess.Popen(("named", "-g", "-n", "1", "-c", directory / "named.conf"), stderr=log)
     try:
         until("the DNS server answers", lambda: server.poll() is not None or addresses(port, "ns") == ["127.0.0.1"])
-        assert server.poll() is None, (folder / "named.log").read_text()
+        assert server.poll() is None, (directory / "named.log").read_text()
         yield
     finally:
         server.kill()
@@ -180,8 +180,11 @@ def service(tmp_path: Path) -> Iterator[ServiceEnd]:
         yield host.connect()
 
 
-def network_name(folder: Path, port: int, key: str = KEY, **more: PropertyValue) -> Open:
-    sealed, properties = read_keyring_file(folder / "secrets").seal(key, resource_binding("r", "key"), "1"), PROPERTIES
+def network_name(directory: Path, port: int, key: str = KEY, **more: PropertyValue) -> Open:
+    sealed, properties = (
+        read_keyring_file(directory / "secrets").seal(key, resource_binding("r", "key"), "1"),
+        PROPERTIES,
+    )
     return Open("r", "network_name", "name", {**properties, "port": port, **more}, 500, 500, secrets={"key": sealed})
 
 

@@ -18,7 +18,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.node.service.node_checks import NodeChecks
 from quorate.resources import find_manifest
-from quorate.resources.loading.own_types import types_folder
+from quorate.resources.loading.own_types import types_directory
 from quorate.runtime.own_programs import python_module
 
 __all__ = ["cable"]
@@ -91,7 +91,7 @@ async def test_mount_point_may_be_missing_but_must_not_hide_files(tmp_path: Path
     ][0]
 
 
-async def test_root_folder_cannot_be_a_mount_point() -> None:
+async def test_root_directory_cannot_be_a_mount_point() -> None:
     found = await results("file_system", device="server:/folder", file_system="nfs", mount_point="/")
     assert "root directory" in found["mount_point_usable"][1]
 
@@ -115,8 +115,8 @@ async def test_own_type_can_fail_but_cannot_change_the_node(
     body: str, answer: str | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
-    types_folder().mkdir(parents=True)
-    (types_folder() / "own.py").write_text(OWN_TYPE.format(body=body))
+    types_directory().mkdir(parents=True)
+    (types_directory() / "own.py").write_text(OWN_TYPE.format(body=body))
     found = await look("own")
     assert (found is None) == (answer is None)
     assert found is None or (answer or "") in found.unusable
@@ -125,11 +125,13 @@ async def test_own_type_can_fail_but_cannot_change_the_node(
 @pytest.mark.slow
 async def test_type_that_does_not_answer_in_time_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
-    types_folder().mkdir(parents=True)
+    types_directory().mkdir(parents=True)
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
     reader = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)
-    (types_folder() / "own.py").write_text(OWN_TYPE.format(body=f"opened = open({str(pipe)!r}, 'w'); time.sleep(3600)"))
+    (types_directory() / "own.py").write_text(
+        OWN_TYPE.format(body=f"opened = open({str(pipe)!r}, 'w'); time.sleep(3600)")
+    )
     assert await look("own", limit_s=2) is None
     os.set_blocking(reader, True)
     assert await asyncio.to_thread(os.read, reader, 1) == b"", "the pipe has an end when no process has opened it"

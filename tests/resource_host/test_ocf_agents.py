@@ -175,9 +175,9 @@ def host(tmp_path: Path) -> Iterator[HostUnderTest]:
 @pytest.fixture
 def data() -> Iterator[Path]:
     """A folder that services of other users can reach."""
-    with tempfile.TemporaryDirectory(prefix="ocf", ignore_cleanup_errors=True) as folder:
-        Path(folder).chmod(0o755)
-        yield Path(folder)
+    with tempfile.TemporaryDirectory(prefix="ocf", ignore_cleanup_errors=True) as directory:
+        Path(directory).chmod(0o755)
+        yield Path(directory)
 
 
 def in_sandboxes(host: HostUnderTest) -> list[int]:
@@ -369,8 +369,8 @@ def test_time_limit_of_an_agent_is_a_property_that_its_failure_names(host: HostU
 def test_host_stops_a_deleted_resource_that_an_earlier_boot_has_left(tmp_path: Path) -> None:
     link, notes = tmp_path / "link", ("--start-notes", str(tmp_path / "notes"))
     spec = Open("r", "ocf:heartbeat:symlink", "link", {"link": str(link), "target": "/etc/hostname"})
-    for folder in ("first boot", "second boot"):
-        (tmp_path / folder).mkdir()
+    for directory in ("first boot", "second boot"):
+        (tmp_path / directory).mkdir()
     with HostUnderTest(tmp_path / "first boot", *notes) as host:
         bring_online(host.connect(), spec)
     with HostUnderTest(tmp_path / "second boot", *notes) as host:

@@ -33,9 +33,9 @@ TYPE: Final = "ocf-replicated:heartbeat:Stateful"
 class Nodes:
     """The replicas of the resource `db` on three nodes, and what their services report about them."""
 
-    def __init__(self, world: NodeInMemory, folder: Path, end: contextlib.ExitStack) -> None:
+    def __init__(self, world: NodeInMemory, directory: Path, end: contextlib.ExitStack) -> None:
         (self.resource,) = world.view.resources
-        self.world, self.folder, self.number = world, folder, 0
+        self.world, self.directory, self.number = world, directory, 0
         self.replicas: dict[int, OcfReplica] = {}
         values = MemoryValues()
         for node in (1, 2, 3):
@@ -53,9 +53,9 @@ class Nodes:
             assert found is not None
             return found
 
-        context = MemoryContext({"state": str(self.folder / f"state{node}")}, World(), {})
+        context = MemoryContext({"state": str(self.directory / f"state{node}")}, World(), {})
         context.name, context.resource_id, context.node = "db", self.resource, f"node{node}"
-        own = self.folder / str(node)
+        own = self.directory / str(node)
         own.mkdir()
         environment = {"QUORATE_NODE": f"node{node}"}
         processes = hosted_processes(own, answer=answer, environment=environment)
@@ -91,7 +91,7 @@ class Nodes:
 
     def role(self, node: int) -> str:
         """Return what the agent has written as role of its replica."""
-        return (self.folder / f"state{node}").read_text().strip()
+        return (self.directory / f"state{node}").read_text().strip()
 
 
 @pytest.fixture
@@ -134,7 +134,7 @@ async def test_replica_that_has_followed_longest_becomes_primary_although_scores
     assert [nodes.role(node) for node in (1, 2, 3)] == ["slave", "master", "slave"]
     assert await second.is_alive()
     await second.offline()
-    assert not (nodes.folder / "state2").exists()
+    assert not (nodes.directory / "state2").exists()
 
 
 @pytest.mark.needs("ocf")

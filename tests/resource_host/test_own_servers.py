@@ -203,11 +203,11 @@ def test_user_who_gets_the_number_in_an_old_pid_file_is_no_machine(tmp_path: Pat
         assert find_machine("mail", tmp_path) is None
 
 
-def start_daemon(folder: Path, command: str) -> int:
+def start_daemon(directory: Path, command: str) -> int:
     name, seconds = command.replace(" ", f"{os.getpid()} ").split()
     script = f"cp -f /bin/sleep {name}; ./{name} {seconds} >/dev/null & "
     script += f"until head -zn 1 /proc/$!/cmdline | grep -q {name}; do :; done; echo $!"
-    return int(subprocess.run(("sh", "-c", script), cwd=folder, stdout=subprocess.PIPE, check=True).stdout)
+    return int(subprocess.run(("sh", "-c", script), cwd=directory, stdout=subprocess.PIPE, check=True).stdout)
 
 
 @pytest.mark.parametrize(

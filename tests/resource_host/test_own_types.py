@@ -21,7 +21,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources import find_type
-from quorate.resources.loading.own_types import types_folder
+from quorate.resources.loading.own_types import types_directory
 from quorate.sdk.testing import check_conformance
 from quorate.wire.host_channel import Close, LogRecord, Offline, Online, Open, ReportedState
 
@@ -36,16 +36,16 @@ def example() -> str:
 
 
 @pytest.fixture
-def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The folder of own types on a node that has none yet."""
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
-    types_folder().mkdir(parents=True)
-    return types_folder()
+    types_directory().mkdir(parents=True)
+    return types_directory()
 
 
-async def test_example_of_the_page_works_and_passes_all_checks(folder: Path) -> None:
+async def test_example_of_the_page_works_and_passes_all_checks(directory: Path) -> None:
     assert await asyncio.to_thread(InstalledTypes().find, "static_site") is None
-    (folder / "static_site.py").write_text(example())
+    (directory / "static_site.py").write_text(example())
     types = InstalledTypes()
     manifest = await asyncio.to_thread(types.find, "static_site")
     assert manifest is not None
@@ -58,19 +58,19 @@ async def test_example_of_the_page_works_and_passes_all_checks(folder: Path) -> 
     await check_conformance(kind, {"folder": "/srv/www"})
 
 
-def test_changed_type_counts_after_it_was_read_again(folder: Path) -> None:
+def test_changed_type_counts_after_it_was_read_again(directory: Path) -> None:
     """The event loop of the service calls `find`, and must not wait for the code of others."""
-    (folder / "static_site.py").write_text(example())
+    (directory / "static_site.py").write_text(example())
     types = InstalledTypes()
     known = types.find("static_site")
-    (folder / "static_site.py").write_text(example() + "# changed\n")
+    (directory / "static_site.py").write_text(example() + "# changed\n")
     assert types.why_unusable("static_site") == ""
     changed = types.find("static_site")
     assert known is not None
     assert changed is not None
     assert changed.code_version != known.code_version
     known = changed
-    (folder / "static_site.py").write_text("import nothing_like_this")
+    (directory / "static_site.py").write_text("import nothing_like_this")
     assert types.find("static_site") == known
     assert "nothing_like_this" in types.why_unusable("static_site")
     assert types.find("static_site") is None
@@ -137,17 +137,17 @@ class Own(ResourceType):
         ('print("x" * 5_000_000)', "no resource type whose manifest has the name own"),
     ],
 )
-def test_code_that_does_not_work_is_refused_with_the_reason(folder: Path, code: str, reason: str) -> None:
-    (folder / "own.py").write_text(code)
+def test_code_that_does_not_work_is_refused_with_the_reason(directory: Path, code: str, reason: str) -> None:
+    (directory / "own.py").write_text(code)
     types = InstalledTypes()
     assert types.find("own") is None
     assert reason in types.why_unusable("own")
 
 
 @pytest.mark.slow
-def test_code_that_never_returns_is_ended_with_all_its_processes(folder: Path) -> None:
-    started = folder / "started"
-    (folder / "own.py").write_text(
+def test_code_that_never_returns_is_ended_with_all_its_processes(directory: Path) -> None:
+    started = directory / "started"
+    (directory / "own.py").write_text(
         "import pathlib, subprocess\n"
         "child = subprocess.Popen(('sleep', '999'))\n"
         f"pathlib.Path({str(started)!r}).write_text(str(child.pid))\n"
@@ -165,8 +165,8 @@ def test_code_that_never_returns_is_ended_with_all_its_processes(folder: Path) -
 
 
 @pytest.mark.root
-def test_code_that_others_can_change_is_refused(folder: Path) -> None:
-    path = folder / "static_site.py"
+def test_code_that_others_can_change_is_refused(directory: Path) -> None:
+    path = directory / "static_site.py"
     path.write_text(example())
     path.chmod(0o666)
     assert "must not run as root, because" in InstalledTypes().why_unusable("static_site")
@@ -194,10 +194,10 @@ class Own(WellBehaved):
 @pytest.mark.root
 @pytest.mark.conformance("RM-07", "RT-23")
 def test_type_is_loaded_once_and_again_at_the_next_start_after_its_file_has_changed(
-    folder: Path, tmp_path: Path
+    directory: Path, tmp_path: Path
 ) -> None:
     """The cluster service and the resource host run on."""
-    path, trace = folder / "own.py", tmp_path / "trace"
+    path, trace = directory / "own.py", tmp_path / "trace"
     with HostUnderTest(tmp_path, name="own-1") as host:
         service = host.connect()
         for number in (1, 2, 3):
@@ -227,10 +227,10 @@ SLOW_CLOSE = """
 
 
 @pytest.mark.root
-def test_host_that_is_stopped_lets_a_type_finish_closing(folder: Path, tmp_path: Path) -> None:
+def test_host_that_is_stopped_lets_a_type_finish_closing(directory: Path, tmp_path: Path) -> None:
     """The service stops the host of a deleted resource right after it has told it to close the resource."""
     trace = tmp_path / "trace"
-    (folder / "own.py").write_text((OWN + SLOW_CLOSE).replace("TRACE", str(trace)))
+    (directory / "own.py").write_text((OWN + SLOW_CLOSE).replace("TRACE", str(trace)))
     with HostUnderTest(tmp_path, name="own-1") as host:
         service = host.connect()
         service.send(Open("r", "own", "r", {}), Close("r", deleted=True))

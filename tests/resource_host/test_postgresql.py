@@ -143,7 +143,9 @@ async def test_only_a_server_whose_main_process_hangs_is_not_alive(replicas: Rep
         pass
     assert await first.looks_alive()
     assert await first.is_alive()
-    await first._server.run("/bin/sh", "-c", 'kill -STOP "$(head -n 1 "$0")"', f"{replicas.folder}/n1/postmaster.pid")
+    await first._server.run(
+        "/bin/sh", "-c", 'kill -STOP "$(head -n 1 "$0")"', f"{replicas.directory}/n1/postmaster.pid"
+    )
     assert not await first.looks_alive()
     with pytest.raises(ResourceFailed, match="main process of PostgreSQL hangs"):
         await first.is_alive()
@@ -156,7 +158,7 @@ async def test_only_a_server_whose_main_process_hangs_is_not_alive(replicas: Rep
 @pytest.mark.root
 async def test_lock_file_of_an_interrupted_start_does_not_prevent_the_next_one(replicas: Replicas) -> None:
     """A node lost power before its server had written the socket into the file. The server never started again."""
-    first, data = replicas[1], replicas.folder / "n1"
+    first, data = replicas[1], replicas.directory / "n1"
     await first.create()
     await replicas.promote(1, 1)
     await first.offline()
@@ -182,7 +184,7 @@ async def test_old_lock_file_does_not_force_a_full_copy(replicas: Replicas) -> N
     await replicas.sealed_positions(2)
     await ask(1, "SET synchronous_commit = local; CREATE TABLE unsent (id int)")
     await replicas[1].terminate()
-    (replicas.folder / "n1/postmaster.pid").write_text("")
+    (replicas.directory / "n1/postmaster.pid").write_text("")
     await replicas.promote(2, 2)
     await ask(2, "CREATE TABLE written (id int)")
     await replicas[1].rebuild(at(2))
@@ -192,7 +194,7 @@ async def test_old_lock_file_does_not_force_a_full_copy(replicas: Replicas) -> N
 @pytest.mark.needs("postgresql")
 @pytest.mark.root
 async def test_foreign_server_without_a_socket_keeps_its_lock_file(replicas: Replicas) -> None:
-    first, data = replicas[1], replicas.folder / "n1"
+    first, data = replicas[1], replicas.directory / "n1"
     await first.create()
     await replicas.promote(1, 1)
     await first.offline()
@@ -211,7 +213,7 @@ async def test_foreign_server_without_a_socket_keeps_its_lock_file(replicas: Rep
 @pytest.mark.root
 async def test_standby_that_was_restarted_by_hand_keeps_its_lock_and_its_signal_file(replicas: Replicas) -> None:
     await replicas.start(2)
-    second, data = replicas[2], replicas.folder / "n2"
+    second, data = replicas[2], replicas.directory / "n2"
     await second.offline()
     control = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", f"{PROGRAMS}/pg_ctl", f"-sD{data}")
     await execute(*control, "-l", f"{data}/foreign.log", "restart")
@@ -236,7 +238,7 @@ async def test_server_that_gets_only_one_of_its_addresses_is_not_online(replicas
         await replicas.promote(1, 1)
 
     # The same result as if a program takes the address after this check, and frees it again.
-    file, server = replicas[1]._folders.run / "postgresql.conf", replicas[1]._server
+    file, server = replicas[1]._directories.run / "postgresql.conf", replicas[1]._server
     file.write_text(file.read_text().replace(", 127.0.0.2", ""))
     await server.start(standby=True)
     with pytest.raises(ResourceFailed, match=r"does not listen at 127\.0\.0\.2"):
@@ -269,7 +271,7 @@ async def test_user_of_the_database_cannot_lead_root_to_another_program(replicas
         socket = f"{(await ask(1, 'SHOW unix_socket_directories')).strip()}/.s.PGSQL.{PORT}"
         attack = f"ln -sfn {address} {socket}; echo {other.pid} | tee {socket}.lock > postmaster.pid"
         assert await ask(1, f"COPY (SELECT) TO PROGRAM '{attack}; cat'") == "COPY 1\n"
-        planted = await ask(1, f"COPY (SELECT) TO PROGRAM 'cat; touch {first._folders.run}/planted'")
+        planted = await ask(1, f"COPY (SELECT) TO PROGRAM 'cat; touch {first._directories.run}/planted'")
         first._server.disconnect("")
         with pytest.raises(QueryFailed):
             await first._server.query("SELECT 1")
@@ -302,9 +304,9 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     await second.create()
     with pytest.raises(CannotComeOnlineHere, match="another database"):
         await second.rebuild(at(1))
-    shutil.rmtree(replicas.folder / "n2")
+    shutil.rmtree(replicas.directory / "n2")
     copying = asyncio.create_task(third.rebuild(at(1)))
-    while not (replicas.folder / "n3/PG_VERSION").exists():  # noqa: ASYNC110 - another process writes it
+    while not (replicas.directory / "n3/PG_VERSION").exists():  # noqa: ASYNC110 - another process writes it
         await asyncio.sleep(0.01)
     copying.cancel()
     await asyncio.wait({copying})
@@ -388,10 +390,10 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
 
     # The data of a replica are missing when it is sealed, and return later.
     await first.terminate()
-    (replicas.folder / "n1").rename(replicas.folder / "away")
+    (replicas.directory / "n1").rename(replicas.directory / "away")
     await first.seal()
     assert (await first.position(), await first.fits()) == (None, False)
-    (replicas.folder / "away").rename(replicas.folder / "n1")
+    (replicas.directory / "away").rename(replicas.directory / "n1")
     async with asyncio.timeout(LIMIT_S):
         while await first.position() is None:  # noqa: ASYNC110 - the server reads its log
             await asyncio.sleep(0.01)
@@ -461,7 +463,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
     await first.stand_by(at(2))
     await watch_until(first, 1, "TABLE after_lower_limit", "arrived")
     for node in (1, 2):
-        (replicas.folder / f"n{node}").rename(replicas.folder / f"away{node}")
+        (replicas.directory / f"n{node}").rename(replicas.directory / f"away{node}")
     assert (await first.position(), await first.fits()) == (None, False)
     assert not await second.looks_alive()
     with pytest.raises(ResourceFailed, match="are missing"):
@@ -472,7 +474,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
 @variant
 @pytest.mark.root
 async def test_no_acknowledged_row_is_lost_when_the_disk_of_the_primary_is_full(replicas: Replicas) -> None:
-    own, user = replicas.folder / "n1", pwd.getpwnam("postgres")
+    own, user = replicas.directory / "n1", pwd.getpwnam("postgres")
     own.mkdir()
     options = f"size=96m,mode=700,uid={user.pw_uid},gid={user.pw_gid}"
     await execute("mount", "-t", "tmpfs", "-o", options, "disk", str(own))

@@ -67,7 +67,7 @@ async def archive_is(node: int, command: str) -> None:
             await asyncio.sleep(0.02)
 
 
-async def as_postgres(folder: Path, command: str) -> None:
+async def as_postgres(directory: Path, command: str) -> None:
     await execute(
         "setpriv",
         "--reuid=postgres",
@@ -75,7 +75,7 @@ async def as_postgres(folder: Path, command: str) -> None:
         "--clear-groups",
         "env",
         "-C",
-        str(folder),
+        str(directory),
         "sh",
         "-ec",
         command,
@@ -107,7 +107,7 @@ async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archiv
     await copy_adopted(replicas, 1, 2, data)
     await write(2, 5)
     assert await ask(2, ROWS) == "1 2 3 5\n"
-    assert [folder.name.partition("-")[0] for folder in replicas.folder.glob("n2.*")] == ["n2.replaced"]
+    assert [directory.name.partition("-")[0] for directory in replicas.directory.glob("n2.*")] == ["n2.replaced"]
 
 
 @pytest.mark.soak
@@ -146,7 +146,7 @@ async def test_restore_can_be_repeated_and_taken_back(replicas: Replicas) -> Non
         await archive_all(1)
         assert (await job(first, "list")).backups[-1].timeline == generation
     await first.offline()
-    kept = min(replicas.folder.glob("n1.replaced-*"), key=lambda folder: int(folder.name.partition("-")[2]))
+    kept = min(replicas.directory.glob("n1.replaced-*"), key=lambda directory: int(directory.name.partition("-")[2]))
     await adopt(replicas, 1, str(kept), generation, data)
     assert await ask(1, ROWS) == "1 2 3 4\n"
 
@@ -160,12 +160,12 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
 
     async def problem(**target: object) -> str:
         failure = await failure_of(first, must_reach=0, **target)
-        assert not list(replicas.folder.glob("n1.*")), failure
+        assert not list(replicas.directory.glob("n1.*")), failure
         return failure
 
     interrupted = asyncio.create_task(failure_of(first))
     async with asyncio.timeout(LIMIT_S):
-        while not list(replicas.folder.glob("n1.restored-*/base")):  # noqa: ASYNC110 - pgBackRest makes it
+        while not list(replicas.directory.glob("n1.restored-*/base")):  # noqa: ASYNC110 - pgBackRest makes it
             await asyncio.sleep(0.005)
     assert "the archive ends before the target; its last commit is from" in await problem(time_s=times[-1] + 3600)
     assert await interrupted == "the job was interrupted"
@@ -180,11 +180,11 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
     file.rename(repository / "away")
     assert f"the archive has a gap at {file.name[:24]}" in await problem()
 
-    (replicas.folder / "n1.empty").mkdir()
+    (replicas.directory / "n1.empty").mkdir()
     await first.offline()
-    for folder, words in (("n1.empty", "has no database"), ("n2", "is not beside the data directory")):
+    for directory, words in (("n1.empty", "has no database"), ("n2", "is not beside the data directory")):
         with pytest.raises(ResourceFailed, match=words):
-            await first.adopt_data(Adoption(1, str(replicas.folder / folder)))
+            await first.adopt_data(Adoption(1, str(replicas.directory / directory)))
     await replicas.promote(1, 1)
     await keep_repository(first)
     assert await ask(1, ROWS) == "1 2 3\n"
@@ -243,14 +243,14 @@ async def test_new_cluster_restores_from_a_repository_and_writes_only_after_a_ha
 @pytest.mark.soak
 async def test_replica_gets_its_copy_from_a_backup_and_else_from_the_primary(replicas: Replicas) -> None:
     repository = use_repository(replicas, copy_from_backup=True)
-    change(replicas[2], wal_folder=str(replicas.folder / "log"))
+    change(replicas[2], wal_folder=str(replicas.directory / "log"))
     await begin(replicas)
     await write(1, 1, ends_file=True)
     await write(1, 2)
     await replicas[2].rebuild(at(1))
     assert "restored from a backup" in lines_of(replicas[2])
     assert "getting a base backup" not in lines_of(replicas[2])
-    assert (replicas.folder / "n2/pg_wal").readlink() == replicas.folder / "log"
+    assert (replicas.directory / "n2/pg_wal").readlink() == replicas.directory / "log"
     shutil.rmtree(next(repository.glob("backup/main/*F/pg_data/base")))
     await replicas[3].rebuild(at(1))
     assert "not from a backup" in lines_of(replicas[3])
@@ -264,10 +264,10 @@ async def test_replica_gets_its_copy_from_a_backup_and_else_from_the_primary(rep
 
 @pytest.mark.soak
 async def test_restore_never_writes_into_a_tablespace_of_the_present_data(replicas: Replicas) -> None:
-    first, space = replicas[1], replicas.folder / "space"
-    use_repository(replicas, wal_folder=str(replicas.folder / "log"))
+    first, space = replicas[1], replicas.directory / "space"
+    use_repository(replicas, wal_folder=str(replicas.directory / "log"))
     data = await begin(replicas)
-    await as_postgres(replicas.folder, f"mkdir {space}")
+    await as_postgres(replicas.directory, f"mkdir {space}")
     await ask(1, f"CREATE TABLESPACE space LOCATION '{space}'")
     await ask(1, "ALTER TABLE written SET TABLESPACE space")
     assert f"lacks the tablespace in {space}" in await failure_of(first)
@@ -282,7 +282,7 @@ async def test_restore_never_writes_into_a_tablespace_of_the_present_data(replic
     generation = await adopt(replicas, 1, found.folder, 1, data)
     assert await ask(1, ROWS) == "1\n"
     await first.offline()
-    await adopt(replicas, 1, str(next(replicas.folder.glob("n1.replaced-*"))), generation, data)
+    await adopt(replicas, 1, str(next(replicas.directory.glob("n1.replaced-*"))), generation, data)
     assert await ask(1, ROWS) == "1 2\n"
 
 
@@ -312,21 +312,21 @@ async def test_schedule_makes_backups_and_backups_can_be_turned_on_and_off(repli
 
 @pytest.mark.soak
 async def test_major_upgrade_and_the_way_back(replicas: Replicas) -> None:
-    old, new, data = programs_of("15"), programs_of("17"), replicas.folder / "n1"
+    old, new, data = programs_of("15"), programs_of("17"), replicas.directory / "n1"
     use_repository(replicas, program_folder=str(old))
     before = await begin(replicas, 2)
     await write(1, 1)
     await replicas[1].offline()
     await as_postgres(
-        replicas.folder,
+        replicas.directory,
         f"{new}/initdb -D {data}.new --data-checksums --encoding UTF8 --locale C.UTF-8 --wal-segsize 4\n"
         f"{new}/pg_upgrade -b {old} -d {data} -D {data}.new",
     )
     generation, given_up = 1, [before]
-    for programs, folder, rows in ((new, "n1.new", "1"), (old, "n1.replaced-*", "1")):
+    for programs, directory, rows in ((new, "n1.new", "1"), (old, "n1.replaced-*", "1")):
         for node in (1, 2):
             change(replicas[node], program_folder=str(programs))
-        generation = await adopt(replicas, 1, str(next(replicas.folder.glob(folder))), generation, *given_up)
+        generation = await adopt(replicas, 1, str(next(replicas.directory.glob(directory))), generation, *given_up)
         if programs == old:
             change(replicas[2], program_folder=str(new))
             with pytest.raises(CannotComeOnlineHere, match="another database"):
@@ -372,7 +372,7 @@ async def test_restore_has_every_acknowledged_commit_after_random_failures(repli
         await writers.more(choose.randint(1, 30))
         await (replicas[primary].offline if choose.random() < 0.3 else replicas[primary].terminate)()
         await writers.stop()
-        await as_postgres(replicas.folder, f"sed -i /archive_command/d n{primary}/postgresql.auto.conf")
+        await as_postgres(replicas.directory, f"sed -i /archive_command/d n{primary}/postgresql.auto.conf")
         former, others = primary, [node for node in (1, 2, 3) if node != primary]
         positions = await replicas.sealed_positions(*choose.sample(others, 2))
         primary, generation = max(positions, key=lambda node: positions[node].order), generation + choose.choice([1, 2])

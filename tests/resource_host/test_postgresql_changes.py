@@ -157,7 +157,7 @@ async def test_node_tries_values_before_they_are_stored(replicas: Replicas) -> N
 @pytest.mark.root
 async def test_server_that_does_not_start_with_new_settings_uses_its_former_ones(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
-    first.own_file = replicas.folder / "host1/own"
+    first.own_file = replicas.directory / "host1/own"
     await replicas.start(2)
     for replica in (first, second):  # no test machine has reserved such pages
         change(replica, settings=["huge_pages=on", "huge_page_size=1GB", "work_mem=7MB"])
@@ -224,19 +224,19 @@ async def test_changes_interrupt_no_client_and_wrong_ones_never_reach_a_failover
 async def test_new_minor_version_is_pending_until_the_restart(
     replicas: Replicas, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    first, folder = replicas[1], replicas.folder / "programs"
-    folder.mkdir()
+    first, directory = replicas[1], replicas.directory / "programs"
+    directory.mkdir()
     for program in PROGRAMS.iterdir():
-        (folder / program.name).symlink_to(program)
-    change(first, program_folder=str(folder))
+        (directory / program.name).symlink_to(program)
+    change(first, program_folder=str(directory))
     monkeypatch.setattr(changes, "LOOK_S", 0.0)
     await first.create()
     await replicas.promote(1, 1)
     await ask_as_host(first)
     assert first.details().pending == ()
-    (folder / "postgres").unlink()
-    (folder / "postgres").write_text(f'#!/bin/sh\nexec {PROGRAMS}/postgres "$@"\n')
-    (folder / "postgres").chmod(0o755)
+    (directory / "postgres").unlink()
+    (directory / "postgres").write_text(f'#!/bin/sh\nexec {PROGRAMS}/postgres "$@"\n')
+    (directory / "postgres").chmod(0o755)
     await ask_as_host(first)
     assert first.details().pending == (changes.NEW_PROGRAMS,)
     await first.offline()
@@ -291,7 +291,7 @@ async def test_replica_without_progress_says_why_and_the_primary_knows_its_lag(
 
     # The replica has entries where the primary has others, although its numbers fit.
     await second.stop_standby()
-    data = replicas.folder / "n2"
+    data = replicas.directory / "n2"
     (data / "standby.signal").rename(data / "away")
     await second._copies._recover()
     await second._server.kill()
@@ -318,16 +318,16 @@ def test_lag_is_the_age_of_the_oldest_change_that_a_replica_lacks() -> None:
 
 @pytest.mark.needs("postgresql")
 @pytest.mark.root
-async def test_copies_use_the_folder_for_the_log_and_their_failures_spare_the_primary(
+async def test_copies_use_the_directory_for_the_log_and_their_failures_spare_the_primary(
     replicas: Replicas, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    first, second, log = replicas[1], replicas[2], replicas.folder / "log2"
+    first, second, log = replicas[1], replicas[2], replicas.directory / "log2"
     for node in (1, 2):
-        change(replicas[node], wal_folder=str(replicas.folder / f"log{node}"), initdb_options=["--wal-segsize=2"])
+        change(replicas[node], wal_folder=str(replicas.directory / f"log{node}"), initdb_options=["--wal-segsize=2"])
     await first.create()
     await replicas.promote(1, 1)
     assert await ask(1, "SHOW wal_segment_size") == "2MB\n"
-    assert (replicas.folder / "n1/pg_wal").resolve() == replicas.folder / "log1"
+    assert (replicas.directory / "n1/pg_wal").resolve() == replicas.directory / "log1"
 
     async def checkpoints() -> str:
         return await ask(1, "SELECT checkpoint_lsn FROM pg_control_checkpoint()")
@@ -341,19 +341,19 @@ async def test_copies_use_the_folder_for_the_log_and_their_failures_spare_the_pr
     shutil.rmtree(log)
 
     monkeypatch.setattr(copies, "FIRST_PAUSE_S", 3600.0)
-    (replicas.folder / "n1/unreadable").touch(0o000)
+    (replicas.directory / "n1/unreadable").touch(0o000)
     seen = set[str]()
     for _ in range(3):
         with pytest.raises(ResourceFailed, match="unreadable"):
             await second.rebuild(at(1))
         seen.add(await checkpoints())
     assert len(seen - {before}) == 1
-    (replicas.folder / "n1/unreadable").unlink()
+    (replicas.directory / "n1/unreadable").unlink()
     (log / "left by an interrupted copy").touch()
     second._copies._next_s = 0.0
     for _ in range(2):
         await second.rebuild(at(1))
-        assert (replicas.folder / "n2/pg_wal").resolve() == log
+        assert (replicas.directory / "n2/pg_wal").resolve() == log
     await ask(1, "CREATE TABLE later AS SELECT 'arrived'")
     await watch_until(second, 2, "TABLE later", "arrived")
 
@@ -362,7 +362,7 @@ async def test_copies_use_the_folder_for_the_log_and_their_failures_spare_the_pr
 @variant
 @pytest.mark.root
 async def test_hanging_archive_command_does_not_make_a_stop_wait_for_its_limit(replicas: Replicas) -> None:
-    first, began = replicas[1], replicas.folder / "n1/began"
+    first, began = replicas[1], replicas.directory / "n1/began"
     change(first, settings=[SMALL, "archive_mode=on", "archive_command=touch began; sleep 1000"], stop_limit_ms=100_000)
     await first.create()
     await replicas.promote(1, 1)
@@ -377,7 +377,7 @@ async def test_hanging_archive_command_does_not_make_a_stop_wait_for_its_limit(r
 @variant
 @pytest.mark.root
 async def test_hanging_disk_is_noticed_although_the_server_answers(replicas: Replicas, tmp_path: Path) -> None:
-    first, second, disk, image = replicas[1], replicas[2], replicas.folder / "disk", tmp_path / "image"
+    first, second, disk, image = replicas[1], replicas[2], replicas.directory / "disk", tmp_path / "image"
     disk.mkdir()
     await execute("truncate", "--size=200M", str(image))
     await execute("mkfs.ext4", "-q", str(image))
@@ -486,8 +486,8 @@ async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
 def test_interrupted_check_of_a_disk_leaves_no_foreign_file_in_a_tablespace(tmp_path: Path) -> None:
     """After a power loss, such a file kept the former primary from getting a new copy."""
     data, space = tmp_path / "data", tmp_path / "space"
-    for folder in (data / "pg_tblspc", space / "PG_15_1"):
-        folder.mkdir(parents=True)
+    for directory in (data / "pg_tblspc", space / "PG_15_1"):
+        directory.mkdir(parents=True)
     (data / "PG_VERSION").write_text("15\n")
     (data / "pg_tblspc/7").symlink_to(space)
     subprocess.run(("sh", "-c", f"rm() {{ :; }}; {WRITE}", "sh", data), check=True)

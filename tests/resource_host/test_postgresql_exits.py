@@ -147,9 +147,9 @@ async def test_copy_is_given_up_if_the_primary_has_removed_the_wal_that_makes_it
     await replicas.start(2)
     await second.terminate()
     await ask(1, "SELECT pg_switch_wal(); CHECKPOINT")
-    for file in sorted((replicas.folder / "n1/pg_wal").glob("0" * 7 + "?" * 17))[:-1]:
+    for file in sorted((replicas.directory / "n1/pg_wal").glob("0" * 7 + "?" * 17))[:-1]:
         file.unlink()
-    for file in (replicas.folder / "n2/pg_wal").glob("0*"):
+    for file in (replicas.directory / "n2/pg_wal").glob("0*"):
         file.unlink()
     await second._server.start(standby=True)
     async with asyncio.timeout(LIMIT_S):

@@ -198,7 +198,7 @@ async def test_alter_system_cannot_end_the_replication(replicas: Replicas) -> No
     assert await first.followers() == {}
     assert await ask(1, "SHOW synchronous_standby_names; SHOW work_mem") == 'ANY 1 ("quorate:n2")\n31MB\n'
     assert "ALTER SYSTEM" in lines_of(first)
-    assert "sync" not in (replicas.folder / "n1/postgresql.auto.conf").read_text()
+    assert "sync" not in (replicas.directory / "n1/postgresql.auto.conf").read_text()
     await second.stand_by(at(1))
     await watch_until(second, 2, "TABLE alone", "arrived")
 
@@ -218,7 +218,7 @@ async def test_alter_system_cannot_end_the_replication(replicas: Replicas) -> No
 
 @pytest.mark.parametrize("ended_cleanly", [True, False])
 async def test_older_copy_of_the_data_does_not_start_as_primary(replicas: Replicas, *, ended_cleanly: bool) -> None:
-    first, data, old = replicas[1], replicas.folder / "n1", replicas.folder / "old"
+    first, data, old = replicas[1], replicas.directory / "n1", replicas.directory / "old"
     await first.create()
     await replicas.promote(1, 1)
     reached = await position_of(first)
@@ -229,7 +229,7 @@ async def test_older_copy_of_the_data_does_not_start_as_primary(replicas: Replic
     await ask(1, "CREATE TABLE later AS SELECT 'arrived'")
     await first.offline()
     first.promotion = Promotion(1, (), 0, (await position_of(first)).order)
-    new = data.rename(replicas.folder / "new")
+    new = data.rename(replicas.directory / "new")
     old.rename(data)
     with pytest.raises(CannotComeOnlineHere, match="older"):
         await first.online()
@@ -279,7 +279,7 @@ def test_setting_with_several_lines_is_refused() -> None:
             assert [problem.code for problem in check_value(settings, [text], "settings")] == ["property_form"]
 
 
-async def archive_everything(primary: Postgresql, node: int, folder: Path) -> None:
+async def archive_everything(primary: Postgresql, node: int, directory: Path) -> None:
     """Ask a primary as the resource host does, until it has nothing more to archive."""
     done = "SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = 'quorate_replication'"
     assert primary.promotion is not None
@@ -289,20 +289,20 @@ async def archive_everything(primary: Postgresql, node: int, folder: Path) -> No
             await ask(node, "SELECT pg_logical_emit_message(true, '', ''), pg_switch_wal()")
             await asyncio.sleep(0.3)
         await ask(node, "SELECT pg_switch_wal()")
-        while any((folder / f"n{node}/pg_wal/archive_status").glob("*.ready")):  # noqa: ASYNC110 - the archiver works
+        while any((directory / f"n{node}/pg_wal/archive_status").glob("*.ready")):  # noqa: ASYNC110 - the archiver works
             await asyncio.sleep(0.05)
 
 
 @variant
 async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replicas: Replicas) -> None:
-    folder = replicas.folder / "backup"
-    folder.mkdir()
-    shutil.chown(folder, "postgres")
-    paths = "".join(f"{name}-path={folder}/{name}\n" for name in ("repo1", "lock", "spool"))
-    (folder / "conf").write_text(f"[global]\n{paths}log-level-file=off\nstart-fast=y\ncompress-type=lz4\n")
-    backrest = f"pgbackrest --config={folder}/conf --stanza=db"
+    directory = replicas.directory / "backup"
+    directory.mkdir()
+    shutil.chown(directory, "postgres")
+    paths = "".join(f"{name}-path={directory}/{name}\n" for name in ("repo1", "lock", "spool"))
+    (directory / "conf").write_text(f"[global]\n{paths}log-level-file=off\nstart-fast=y\ncompress-type=lz4\n")
+    backrest = f"pgbackrest --config={directory}/conf --stanza=db"
     for node in (1, 2):
-        command = f"archive_command={backrest} --pg1-path={replicas.folder}/n{node} archive-push %p"
+        command = f"archive_command={backrest} --pg1-path={replicas.directory}/n{node} archive-push %p"
         change(replicas[node], settings=["shared_buffers=16MB", "archive_mode=on", command])
 
     async def as_postgres(command: str) -> None:
@@ -310,7 +310,9 @@ async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replic
 
     await replicas[1].create()
     await replicas.promote(1, 1)
-    source = f"--pg1-path={replicas.folder}/n1 --pg1-port={PORT} --pg1-socket-path={replicas[1]._folders.run}/socket"
+    source = (
+        f"--pg1-path={replicas.directory}/n1 --pg1-port={PORT} --pg1-socket-path={replicas[1]._directories.run}/socket"
+    )
     await as_postgres(f"cd / && {backrest} {source} stanza-create && {backrest} {source} backup")
     await replicas[2].rebuild(at(1))
     await replicas[1].acknowledge_by(("n2",), 1)
@@ -320,14 +322,14 @@ async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replic
         await replicas.sealed_positions(node)
         await replicas.promote(node, generation, former)
         await ask(node, f"INSERT INTO written VALUES ({generation})")
-        await archive_everything(replicas[node], node, replicas.folder)
-    histories = {file.name: file.read_text().split() for file in (folder / "repo1/archive").rglob("*.history")}
+        await archive_everything(replicas[node], node, replicas.directory)
+    histories = {file.name: file.read_text().split() for file in (directory / "repo1/archive").rglob("*.history")}
     assert histories["00000002.history"] == histories["00000004.history"], "other tools refuse an empty history"
 
-    restored = folder / "restored"
+    restored = directory / "restored"
     await as_postgres(f"cd / && {backrest} --pg1-path={restored} restore")
-    options = f"-c port={PORT} -c listen_addresses=127.0.0.3 -k {folder} -c hot_standby=off"
-    await as_postgres(f"cd / && {PROGRAMS}/pg_ctl -D {restored} -o '{options}' -l {folder}/log --no-wait start")
+    options = f"-c port={PORT} -c listen_addresses=127.0.0.3 -k {directory} -c hot_standby=off"
+    await as_postgres(f"cd / && {PROGRAMS}/pg_ctl -D {restored} -o '{options}' -l {directory}/log --no-wait start")
     try:
         async with asyncio.timeout(LIMIT_S):
             while "psql: error" in (rows := await ask(3, "TABLE written")):  # noqa: ASYNC110 - it reads the archive
@@ -340,7 +342,7 @@ async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replic
 @pytest.mark.soak
 async def test_history_file_that_the_archive_has_already_does_not_stop_the_archiver(replicas: Replicas) -> None:
     """A lost node has archived the history of timeline 2. The archive is away at first, and never replaces a file."""
-    archive = replicas.folder / "archive"
+    archive = replicas.directory / "archive"
     command = f"archive_command=test ! -f {archive}/%f && cp %p {archive}/%f"
     change(replicas[1], settings=["shared_buffers=16MB", "archive_mode=on", command])
     await replicas[1].create()
@@ -353,6 +355,6 @@ async def test_history_file_that_the_archive_has_already_does_not_stop_the_archi
     archive.mkdir()
     (archive / "00000002.history").write_text("1\t0/1000000\tof the lost node\n")
     shutil.chown(archive, "postgres")
-    await archive_everything(replicas[1], 1, replicas.folder)
+    await archive_everything(replicas[1], 1, replicas.directory)
     assert sorted(file.name[7] for file in archive.glob("*.history")) == ["2", "3", "4"]
     assert "00000002.history" in lines_of(replicas[1])

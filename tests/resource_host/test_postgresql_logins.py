@@ -33,7 +33,7 @@ from real_nodes.postgresql_replicas import (
 
 from quorate.adapters import pki
 from quorate.resources.postgresql.configuration import ReplicationSetting, replication_values
-from quorate.resources.postgresql.folders import RUN_FOLDER
+from quorate.resources.postgresql.folders import RUN_DIRECTORY
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.session import QueryFailed, Session
 from quorate.resources.postgresql.tls import METHODS, Login, Proof
@@ -108,7 +108,7 @@ async def check_false_primaries(replicas: Replicas, certificate: Path) -> None:
 async def check_key_replacement(replicas: Replicas) -> None:
     """Replace the keys while clients write. A node that was evicted has a session, and keeps its old credentials."""
     old = replicas[2]._logins.credentials
-    file = give(replicas.folder / "evicted", (old.certificate + old.key).encode(), "root")
+    file = give(replicas.directory / "evicted", (old.certificate + old.key).encode(), "root")
     evicted = f"{ROLE} sslcert={file} sslkey={file} password={old.passwords[0]}"
     session = await Session.open(f"host=127.0.0.1 port={PORT} dbname=postgres {evicted}")
     await ask(1, "CREATE TABLE written (number bigint)")
@@ -139,7 +139,7 @@ def test_longest_description_of_a_primary_fits_into_the_buffer_of_postgresql(pro
     settings = postgresql(1, tmp_path).read_settings(Settings)
     primary, login = Replica("n1", ":".join(["ffff"] * 8)), Login(proof, "Quorate resource 0123456789abcdef")
     setting = ReplicationSetting(primary=primary, login=login)
-    assert 0 < len(replication_values(setting, settings, f"{RUN_FOLDER}/{uuid.uuid4()}", "n" * 63)[-1]) < 1024
+    assert 0 < len(replication_values(setting, settings, f"{RUN_DIRECTORY}/{uuid.uuid4()}", "n" * 63)[-1]) < 1024
 
 
 async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Replicas) -> None:
@@ -159,14 +159,14 @@ async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Rep
     assert await ask(1, CHECK) == "\n"
     assert await ask(1, "SHOW quorate.name_prefix") == "quorate:\n", "standbys of versions 1.0 and 1.1 ask for it"
     await ask(1, "ALTER ROLE quorate_replication PASSWORD 'known'")
-    foreign = signed(replicas.folder / "foreign", pki.make_authority("other"), "quorate_replication")
+    foreign = signed(replicas.directory / "foreign", pki.make_authority("other"), "quorate_replication")
     for way in ("", "sslmode=disable", "sslmode=disable replication=true", f"sslcert={foreign} sslkey={foreign}"):
         assert await refusal(f"{ROLE} password=known {way}")
 
     await first.acknowledge_by(("n2",), 1)
     await check_key_replacement(replicas)
     await first.offline()
-    await check_false_primaries(replicas, signed(replicas.folder / "false", pki.make_authority("other"), "server"))
+    await check_false_primaries(replicas, signed(replicas.directory / "false", pki.make_authority("other"), "server"))
 
 
 async def test_user_with_the_right_to_replicate_does_not_replace_a_replica(replicas: Replicas) -> None:
@@ -197,7 +197,7 @@ async def test_user_with_the_right_to_replicate_does_not_replace_a_replica(repli
 
     await second.offline()
     await second.close()
-    assert not (RUN_FOLDER / second.context.resource_id).exists(), "only the owner hears of a deletion"
+    assert not (RUN_DIRECTORY / second.context.resource_id).exists(), "only the owner hears of a deletion"
 
 
 @variant
@@ -216,13 +216,16 @@ async def test_clients_that_never_log_in_do_not_delay_a_stop(replicas: Replicas)
 
 
 async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_stay_safe(replicas: Replicas) -> None:
-    first, second, folder, site = replicas[1], replicas[2], replicas.folder, pki.make_authority("site")
-    server, authority = signed(folder / "server", site, "server", "postgres"), give(folder / "site", site.certificate)
+    first, second, directory, site = replicas[1], replicas[2], replicas.directory, pki.make_authority("site")
+    server, authority = (
+        signed(directory / "server", site, "server", "postgres"),
+        give(directory / "site", site.certificate),
+    )
     files = {
         "cert": server,
         "key": server,
         "ca": authority,
-        "crl": give(folder / "crl", pki.empty_revocation_list(site)),
+        "crl": give(directory / "crl", pki.empty_revocation_list(site)),
     }
     settings = ["shared_buffers=16MB", "ssl=on", *(f"ssl_{name}_file={file}" for name, file in files.items())]
     for replica in (first, second):
@@ -232,7 +235,7 @@ async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_s
     assert (await ask(1, CHECK)).startswith("SCRAM-SHA-256$1:"), "a replica logs in several times during a takeover"
 
     def client(signer: pki.Issued, name: str) -> str:
-        file = signed(folder / "client", signer, name)
+        file = signed(directory / "client", signer, name)
         return f"user={name} sslmode=verify-full sslrootcert={authority} sslcert={file} sslkey={file}"
 
     assert await refusal(f"{client(site, 'postgres')} dbname=template1") == ""

@@ -26,7 +26,7 @@ from quorate.resources.postgresql.backups.keeper import due_kind
 from quorate.resources.postgresql.backups.other_data import Origin
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.writer import Writer, access, last_timeline
-from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.session import Row
 from quorate.runtime.overriding import override
@@ -115,8 +115,8 @@ class Primary(Server):
 class Node:
     """The backups of one replica, whose data have the identity 7."""
 
-    def __init__(self, folder: Path) -> None:
-        self.data, self.programs = folder / "data", folder / "bin"
+    def __init__(self, directory: Path) -> None:
+        self.data, self.programs = directory / "data", directory / "bin"
         for made in (self.programs, self.data / "global", self.data / "pg_wal"):
             made.mkdir(parents=True)
         (self.data / "PG_VERSION").write_text("15")
@@ -132,19 +132,21 @@ class Node:
             backup_schedule="",
             full_backup_schedule="",
         )
-        self.context, folders = MemoryContext({}, World()), Folders("id")
+        self.context, directories = MemoryContext({}, World()), Directories("id")
         self.context.processes = Shells(World())
-        folders.run, folders.programs = folder / "run", self.programs
-        process = Primary(self.context, self.settings, folders.run, lambda: None, lambda: self.programs, lambda: "15")
-        self.backups = Backups(self.context, folders, process, lambda: self.settings)
+        directories.run, directories.programs = directory / "run", self.programs
+        process = Primary(
+            self.context, self.settings, directories.run, lambda: None, lambda: self.programs, lambda: "15"
+        )
+        self.backups = Backups(self.context, directories, process, lambda: self.settings)
 
     def prepare(self, **files: str) -> None:
         for name, text in files.items():
             (self.programs / name).write_text(text)
             (self.programs / name).chmod(0o755)
 
-    def other_folders(self) -> list[str]:
-        return [folder.name for folder in self.data.parent.glob("data.*")]
+    def other_directories(self) -> list[str]:
+        return [directory.name for directory in self.data.parent.glob("data.*")]
 
     def calls(self, word: str) -> list[str]:
         return [line for line in (self.programs / "calls").read_text().splitlines() if word in line]
@@ -245,7 +247,7 @@ async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_former_dat
     node.prepare(info=info(("full", 1, 1, 10)), names="00000002.history", said="FATAL:  no room")
     with pytest.raises(ResourceFailed, match="the archive cannot be applied: no room"):
         await node.restore("a", RestoreTarget(time_s=20))
-    assert not node.other_folders()
+    assert not node.other_directories()
     node.prepare(
         said="stopping before commit of transaction 9, time 1970-01-01 00:00:21+00\nshutdown at recovery target"
     )
@@ -259,30 +261,30 @@ async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_former_dat
     assert await data.is_given_up(node.settings, ("7",))
     for _ in range(2):  # the node has crashed before it could report
         assert await data.put_in_place(node.settings, Adoption(4, str(other), ("7",), 1)) == 2
-        assert node.other_folders() == ["data.replaced-4"]
+        assert node.other_directories() == ["data.replaced-4"]
     assert not await data.is_given_up(node.settings, ("7",))
 
 
-async def test_restore_that_would_fill_the_disk_is_refused_and_a_plan_makes_no_folder(tmp_path: Path) -> None:
+async def test_restore_that_would_fill_the_disk_is_refused_and_a_plan_makes_no_directory(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.prepare(info=info(("full", 1, 1, 10)))
     assert [one.name for one in (await node.restore("a", RestoreTarget(), "plan")).backups] == ["full1"]
     node.prepare(info=info(("full", 1, 1, 10)).replace('"size": 1', f'"size": {1 << 60}'))
     with pytest.raises(ResourceFailed, match="a second copy of the database needs"):
         await node.restore("b", RestoreTarget())
-    assert not node.other_folders()
+    assert not node.other_directories()
 
 
 async def test_unfinished_restore_is_deleted_without_the_tablespaces_of_other_data(tmp_path: Path) -> None:
     node, unfinished = Node(tmp_path), tmp_path / "data.restored-a"
     own, used = tmp_path / "space/restored-a", tmp_path / "space/restored-0"
-    for folder in (own, used, unfinished / "pg_tblspc", tmp_path / "data.restored-c"):
-        (folder / "PG_15_1").mkdir(parents=True)
+    for directory in (own, used, unfinished / "pg_tblspc", tmp_path / "data.restored-c"):
+        (directory / "PG_15_1").mkdir(parents=True)
     (tmp_path / "data.restored-a.incomplete").write_text(f"id\0{own}\0{used}")
     node.prepare(info=info())
     with pytest.raises(ResourceFailed, match="has no backup"):
         await node.restore("b", RestoreTarget())
-    assert (node.other_folders(), list(used.parent.glob("*/*"))) == (["data.restored-c"], [used / "PG_15_1"])
+    assert (node.other_directories(), list(used.parent.glob("*/*"))) == (["data.restored-c"], [used / "PG_15_1"])
 
 
 @pytest.mark.parametrize(
@@ -363,7 +365,7 @@ async def test_restore_fails_if_it_ends_before_the_commits_that_the_primary_has_
         await node.restore("a", RestoreTarget())
 
 
-async def test_verification_is_recorded_and_leaves_no_folder(tmp_path: Path) -> None:
+async def test_verification_is_recorded_and_leaves_no_directory(tmp_path: Path) -> None:
     node, works = Node(tmp_path), "#!/bin/sh\n"
     node.settings = replace(node.settings, verify_schedule="@yearly")
     node.prepare(info=info(("full", 2, 5, 9)), names="00000002.history", said="shutdown at recovery target")
@@ -372,11 +374,11 @@ async def test_verification_is_recorded_and_leaves_no_folder(tmp_path: Path) -> 
     await node.backups.step()
     await node.finish()
     assert "the verification has failed" in node.backups.problem
-    assert (node.backups.times, node.other_folders()) == (BackupTimes(backup_s=10), [])
+    assert (node.backups.times, node.other_directories()) == (BackupTimes(backup_s=10), [])
     node.prepare(pg_dumpall=works)
     done = await node.restore("a", RestoreTarget(), "verify")
     assert node.backups.times == BackupTimes(backup_s=10, verified_s=done.archived_s)
-    assert (node.backups.problem, node.other_folders()) == ("", [])
+    assert (node.backups.problem, node.other_directories()) == ("", [])
 
 
 def test_verification_is_due_once_and_after_a_failure_again_six_hours_later() -> None:
@@ -476,7 +478,7 @@ async def test_rest_of_a_verification_in_a_tablespace_does_not_prevent_a_new_cop
     (space / "restored-a/PG_15_1").mkdir(parents=True)
     (tmp_path / "data.restored-a.incomplete").write_text(f"id\0{space}/restored-a")
     await node.backups.before_rebuild()
-    assert await Folders("id").replaceable(node.settings, [str(space)]) == (str(space),)
+    assert await Directories("id").replaceable(node.settings, [str(space)]) == (str(space),)
 
 
 async def test_data_with_a_server_cannot_be_adopted_even_without_its_lock(tmp_path: Path) -> None:

@@ -49,7 +49,7 @@ class Site:
         """The times that the repository must be able to restore, each with its rows."""
 
     def configure(self) -> None:
-        path = f"repo1-path={self.replicas.folder}/repository/{self.repository}"
+        path = f"repo1-path={self.replicas.directory}/repository/{self.repository}"
         for node in (1, 2, TRIAL):
             change(self.replicas[node], backup_options=[path, *self.options])
 
@@ -132,7 +132,7 @@ async def test_every_restore_has_exactly_the_rows_that_the_client_wrote(store: s
         use_repository(replicas, program_folder=str(programs_of(version)))
         options = ["compress-type=lz4", "repo1-bundle=y"]  # both save time
         if store == "s3":
-            options += await stack.enter_async_context(minio(replicas.folder / "s3"))
+            options += await stack.enter_async_context(minio(replicas.directory / "s3"))
             for node in (1, 2, TRIAL):
                 context = replicas[node].context
                 assert isinstance(context, MemoryContext)
@@ -148,5 +148,5 @@ async def test_every_restore_has_exactly_the_rows_that_the_client_wrote(store: s
             await site.write()
             await step()
             await site.compare(site.primary)
-            for folder in replicas.folder.glob("n?.replaced-*"):
-                shutil.rmtree(folder)
+            for directory in replicas.directory.glob("n?.replaced-*"):
+                shutil.rmtree(directory)

@@ -130,7 +130,7 @@ async def test_scheduled_verification_passes_and_a_damaged_page_or_backup_fails(
         ("written", "invalid page|verification failed"),
     ):
         await ask(1, "CHECKPOINT")
-        file = replicas.folder / "n1" / (await ask(1, f"SELECT pg_relation_filepath('{relation}')")).strip()
+        file = replicas.directory / "n1" / (await ask(1, f"SELECT pg_relation_filepath('{relation}')")).strip()
         file.write_bytes(file.read_bytes()[:-4] + b"oops")
         await job(first, "backup", is_full=True)
         assert "has damaged pages" in first.details().backup_problem
@@ -140,12 +140,12 @@ async def test_scheduled_verification_passes_and_a_damaged_page_or_backup_fails(
     with pytest.raises(ResourceFailed, match="pgBackRest"):
         await job(first, "verify")
     assert "the verification has failed" in first.details().backup_problem
-    assert not list(replicas.folder.glob("n1.*"))
+    assert not list(replicas.directory.glob("n1.*"))
     assert not list(repository.glob("archive/main/*/00000002*"))
 
 
 async def test_verification_gives_up_before_its_wal_fills_the_disk(replicas: Replicas) -> None:
-    disk = replicas.folder / "disk"
+    disk = replicas.directory / "disk"
     disk.mkdir()
     await execute("mount", "-t", "tmpfs", "-o", "size=800m,mode=755", "none", str(disk))
     try:
@@ -174,7 +174,7 @@ async def test_mistyped_backup_options_are_refused(replicas: Replicas, version: 
         (["repo1-type=s3", "repo1-path=/db", "repo1-s3-bucket=b"], ""),
         ([path, "repo1-retension-full=2"], "invalid option 'repo1-retension-full'"),
         ([path, "compress-type=zip"], "'zip' is not allowed"),
-        ([f"repo1-path={replicas.folder}/n1/backups"], "is in the data directory"),
+        ([f"repo1-path={replicas.directory}/n1/backups"], "is in the data directory"),
         (["repo1-path=/mnt/bakup/db"], "postgres cannot create one there"),
     ):
         change(replicas[1], backup_options=[*options])
@@ -188,7 +188,7 @@ async def test_alter_system_is_refused_from_version_17_and_an_edit_of_its_file_i
     await replicas.start(2)
     for node in (1, 2):
         assert "is not allowed" in await ask(node, "ALTER SYSTEM SET synchronous_standby_names = ''")
-    file = replicas.folder / "n1/postgresql.auto.conf"
+    file = replicas.directory / "n1/postgresql.auto.conf"
     file.write_text("work_mem = '9MB'\n Synchronous_standby_names=''\n")
     await replicas[1].followers()
     assert file.read_text() == "work_mem = '9MB'\n"
@@ -197,19 +197,19 @@ async def test_alter_system_is_refused_from_version_17_and_an_edit_of_its_file_i
 async def test_rebuild_first_deletes_what_a_verification_has_left_in_a_tablespace(replicas: Replicas) -> None:
     use_repository(replicas)
     await begin(replicas)
-    left = replicas.folder / "space/restored-a"
+    left = replicas.directory / "space/restored-a"
     await execute("install", "-d", "-o", "postgres", str(left.parent), str(left), str(left / "PG_15_1"))
-    (replicas.folder / "n2.restored-a.incomplete").write_text(f"\0{left}")
+    (replicas.directory / "n2.restored-a.incomplete").write_text(f"\0{left}")
     await replicas[2].rebuild(at(1))
     assert not left.exists()
 
 
 async def test_copy_with_its_own_first_repository_does_not_write_to_the_second_one(replicas: Replicas) -> None:
-    second = replicas.folder / "second"
+    second = replicas.directory / "second"
     use_repository(replicas, f"repo2-path={second}")
     await begin(replicas)
     await rehearse(replicas)
-    change(replicas[3], backup_options=[f"repo1-path={replicas.folder}/own", f"repo2-path={second}"])
+    change(replicas[3], backup_options=[f"repo1-path={replicas.directory}/own", f"repo2-path={second}"])
     await problem_with(replicas[3], "on n1 writes to repo2")
     await replicas[1].offline()
     next(second.glob("archive/main/*/quorate.writer")).unlink()  # version 1.0.0 did not write it
@@ -219,7 +219,7 @@ async def test_copy_with_its_own_first_repository_does_not_write_to_the_second_o
 
 
 async def test_second_repository_can_be_added_later(replicas: Replicas) -> None:
-    first, second = use_repository(replicas), replicas.folder / "second"
+    first, second = use_repository(replicas), replicas.directory / "second"
     await begin(replicas)
     change(replicas[1], backup_options=[f"repo1-path={first}", f"repo2-path={second}", "compress-type=lz4"])
     await problem_with(replicas[1], "repo2 is empty")

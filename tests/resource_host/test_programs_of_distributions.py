@@ -15,11 +15,11 @@ from quorate.resources.postgresql.programs import NoPrograms, find_programs
 SOURCE = Path(__file__).parents[2] / "src"
 
 
-def install(folder: Path, version: str) -> Path:
-    folder.mkdir(parents=True)
-    (folder / "postgres").touch()
-    (folder / "pg_controldata").write_bytes(b"\x7fELF\0pg_controldata (PostgreSQL) %s.2\0" % version.encode())
-    return folder
+def install(directory: Path, version: str) -> Path:
+    directory.mkdir(parents=True)
+    (directory / "postgres").touch()
+    (directory / "pg_controldata").write_bytes(b"\x7fELF\0pg_controldata (PostgreSQL) %s.2\0" % version.encode())
+    return directory
 
 
 def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newest(tmp_path: Path) -> None:
@@ -38,7 +38,7 @@ def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newes
         find_programs(DEFAULTS, "19", tmp_path)
 
 
-def test_named_folder_of_postgresql_is_the_only_one_that_is_used(tmp_path: Path) -> None:
+def test_named_directory_of_postgresql_is_the_only_one_that_is_used(tmp_path: Path) -> None:
     install(tmp_path / "usr/bin", "15")
     settings = replace(DEFAULTS, program_folder=str(own := tmp_path / "opt/bin"))
     with pytest.raises(NoPrograms, match="opt/bin has none of PostgreSQL 15 to 18"):
@@ -61,7 +61,7 @@ def test_missing_package_has_the_name_of_the_distribution(system: dict[str, str]
     assert install_step("bind9-dnsutils", "lvm2", system=system) == step
 
 
-def test_no_code_names_a_package_a_library_or_a_folder_of_one_release_of_debian() -> None:
+def test_no_code_names_a_package_a_library_or_a_directory_of_one_release_of_debian() -> None:
     fact = re.compile(r"[Ii]nstall the Debian package|\.so\.\d+\"|postgresql/\d|python3\.\d")
     files = (*SOURCE.rglob("*.py"), *SOURCE.rglob("*.sh"))
     assert [f"{path}: {found[0]}" for path in files if (found := fact.search(path.read_text()))] == []

@@ -127,11 +127,11 @@ async def test_primary_that_stops_normally_leaves_everything_to_its_replicas(
 def test_machine_that_leaves_the_cluster_keeps_no_keys_of_replicas(tmp_path: Path) -> None:
     file_paths = FilePaths(tmp_path)
     file_paths.state.mkdir(parents=True)
-    keys = [tmp_path / folder.relative_to("/") / "id" for folder in (access.RUN_FOLDER, folders.RUN_FOLDER)]
+    keys = [tmp_path / directory.relative_to("/") / "id" for directory in (access.RUN_DIRECTORY, folders.RUN_DIRECTORY)]
     for folder in keys:
         folder.mkdir(parents=True)
     archive_state(file_paths, "evicted")
-    assert not [folder for folder in keys if folder.exists()]
+    assert not [directory_path for directory_path in keys if directory_path.exists()]
 
 
 @pytest.mark.needs("redis")
@@ -141,12 +141,12 @@ async def test_foreign_files_and_settings_of_the_cluster_are_refused(
 ) -> None:
     (tmp_path / "letters").touch()
     _, second, _ = replicas
-    folder = str(second.context.properties["data_folder"])
-    shutil.copytree(tmp_path, folder)
-    shutil.chown(folder, "redis")
+    directory = str(second.context.properties["data_folder"])
+    shutil.copytree(tmp_path, directory)
+    shutil.chown(directory, "redis")
     with pytest.raises(CannotComeOnlineHere, match="no append-only file of Redis"):
         await second.create()
-    assert os.listdir(folder) == ["letters"]  # noqa: PTH208 - no method of a path in a coroutine
+    assert os.listdir(directory) == ["letters"]  # noqa: PTH208 - no method of a path in a coroutine
     with pytest.raises(Refused, match="cannot set appendonly, replica-read-only"):
         redis(1, tmp_path, settings=["appendonly=no", "replica-read-only=no"])
 
@@ -180,7 +180,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
         while await ask(2, "GET", "word") != "later":
             await second.position()
 
-    shutil.move(folder := second._server.settings.data_folder, f"{folder}-away")
+    shutil.move(directory := second._server.settings.data_folder, f"{directory}-away")
     assert (await second.position(), await second.fits()) == (None, False)
 
 

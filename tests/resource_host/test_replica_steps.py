@@ -92,7 +92,7 @@ class Recording(ReplicatedType):
 
 async def test_step_that_waited_longer_than_a_promotion_does_not_end_the_new_primary(tmp_path: Path) -> None:
     host = QuietHost()
-    host.replica_folder = tmp_path
+    host.replica_directory = tmp_path
     instance = Instance(Open("r", "t", "r", {}), Recording, {}, host)
     await instance.open()
     kind, replica = instance._type, instance.replica
@@ -117,7 +117,7 @@ async def test_step_that_waited_longer_than_a_promotion_does_not_end_the_new_pri
 async def test_sealed_replica_is_ended_with_the_lease(tmp_path: Path) -> None:
     """After a restart of its node, a replica is sealed before it follows anybody. That starts its programs, too."""
     host = QuietHost()
-    host.replica_folder = tmp_path
+    host.replica_directory = tmp_path
     instance = Instance(Open("r", "t", "r", {}), Recording, {}, host)
     await instance.open()
     assert instance.replica is not None
@@ -145,7 +145,7 @@ class WithoutData(Recording):
 
 async def test_replica_whose_data_are_missing_is_reported_as_incomplete(tmp_path: Path) -> None:
     host = QuietHost()
-    host.replica_folder = tmp_path
+    host.replica_directory = tmp_path
     host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
     instance = Instance(Open("r", "t", "r", {}), WithoutData, {}, host)
     await instance.open()
@@ -158,7 +158,7 @@ async def test_replica_whose_data_are_missing_is_reported_as_incomplete(tmp_path
 
 async def test_former_primary_uses_the_properties_that_changed_while_it_was_online(tmp_path: Path) -> None:
     host = QuietHost()
-    host.replica_folder = tmp_path
+    host.replica_directory = tmp_path
     spec = Open("r", "t", "r", {})
     instance = Instance(spec, Recording, {"port": 1}, host)
     await instance.open()
@@ -193,7 +193,7 @@ class Troubled(Recording):
 
 async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_problem(tmp_path: Path) -> None:
     host = QuietHost()
-    host.replica_folder = tmp_path
+    host.replica_directory = tmp_path
     instance = Instance(Open("r", "t", "r", {}), Troubled, {}, host)
     await instance.open()
     assert instance.replica is not None
@@ -240,10 +240,10 @@ class Copying(Recording):
 
 
 @contextlib.asynccontextmanager
-async def copying(folder: Path) -> AsyncIterator[tuple[Callable[..., Awaitable[ReplicaReport]], list[str]]]:
+async def copying(directory: Path) -> AsyncIterator[tuple[Callable[..., Awaitable[ReplicaReport]], list[str]]]:
     """Return a function that gives a step to a whole replica and waits for a report, and the calls of the type."""
     host = QuietHost()
-    host.replica_folder = folder
+    host.replica_directory = directory
     if not host.replica_file("r").exists():
         host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
     instance = Instance(Open("r", "t", "r", {}), Copying, {}, host)
@@ -317,7 +317,7 @@ class Unanswering(Recording):
 async def test_primary_that_does_not_answer_keeps_its_members(tmp_path: Path) -> None:
     """Otherwise the cluster records that the primary works alone, and no replica may take over when it fails."""
     host = QuietHost()
-    host.replica_folder = tmp_path
+    host.replica_directory = tmp_path
     host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
     instance = Instance(Open("r", "t", "r", {}), Unanswering, {}, host)
     await instance.open()
@@ -345,7 +345,7 @@ class Adopting(Recording):
 async def test_data_are_adopted_once_also_if_the_host_restarts(tmp_path: Path) -> None:
     for expected in (["/new"], []):
         host = QuietHost()
-        host.replica_folder = tmp_path
+        host.replica_directory = tmp_path
         instance = Instance(Open("r", "t", "r", {}), Adopting, {}, host)
         await instance.open()
         assert instance.replica is not None

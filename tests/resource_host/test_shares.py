@@ -28,7 +28,7 @@ from quorate.model.secret import resource_binding
 from quorate.resources.storage import nfs_share, samba_share
 from quorate.resources.storage.nfs_share import NfsShare
 from quorate.resources.storage.samba_share import SambaShare
-from quorate.resources.storage.shared_folder import RUN_FOLDER, SharedFolder
+from quorate.resources.storage.shared_folder import RUN_DIRECTORY, FileShare
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState
@@ -114,7 +114,7 @@ def node(tmp_path: Path) -> Iterator[Node]:
     finally:
         until("no server uses the disk", lambda: not disk.is_mount() or not subprocess.call(("umount", "-q", disk)))
         disk.rmdir()
-        shutil.rmtree(RUN_FOLDER, ignore_errors=True)
+        shutil.rmtree(RUN_DIRECTORY, ignore_errors=True)
 
 
 @pytest.mark.shows("nfs_share")
@@ -172,7 +172,7 @@ def test_samba_share_accepts_only_its_users_and_leaves_its_disk_at_once(node: No
     node.service.send(Offline("r", 1))
     node.service.state(ReportedState.OFFLINE)
     subprocess.run(("umount", node.disk), check=True)
-    assert not (RUN_FOLDER / "r").exists()
+    assert not (RUN_DIRECTORY / "r").exists()
 
 
 @pytest.mark.needs("nfs", "samba", "procps")
@@ -193,8 +193,8 @@ def test_neither_clients_nor_users_of_the_node_reach_the_files_that_control_a_se
     """A client of NFS can guess the handles of all files of the disk. A user who can open a file can lock it."""
     bring_online(node.service, getattr(node, kind)())
     assert not [path for path in node.disk.rglob("*") if path.name.startswith("server.conf")]
-    assert (RUN_FOLDER / "r/server.conf").exists()
-    assert subprocess.run(("ls", RUN_FOLDER / "r"), user="nobody", capture_output=True, check=False).returncode
+    assert (RUN_DIRECTORY / "r/server.conf").exists()
+    assert subprocess.run(("ls", RUN_DIRECTORY / "r"), user="nobody", capture_output=True, check=False).returncode
 
 
 @pytest.mark.needs("nfs", "samba", "procps")
@@ -226,7 +226,7 @@ def test_shares_with_the_same_port_wait_for_their_addresses(node: Node) -> None:
 
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
-def test_folder_is_created_on_a_new_disk(node: Node) -> None:
+def test_directory_is_created_on_a_new_disk(node: Node) -> None:
     node.folder.rmdir()
     node.service.send(node.nfs(), Online("r", 1))
     node.service.state(ReportedState.ONLINE, "r", 30)
@@ -235,7 +235,7 @@ def test_folder_is_created_on_a_new_disk(node: Node) -> None:
 
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
-def test_folder_that_clients_must_not_use_is_refused_with_the_remedy(node: Node) -> None:
+def test_directory_that_clients_must_not_use_is_refused_with_the_remedy(node: Node) -> None:
     (node.disk / "link").symlink_to(node.folder)
     refusals = {"missing": "create it", "link": f"set folder={node.folder}", "": "share a directory below it"}
     for number, (name, remedy) in enumerate(refusals.items()):
@@ -247,7 +247,7 @@ def test_folder_that_clients_must_not_use_is_refused_with_the_remedy(node: Node)
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 @pytest.mark.parametrize("kind", [NfsShare, SambaShare])
-async def test_missing_server_is_reported_with_its_package(node: Node, kind: type[SharedFolder]) -> None:
+async def test_missing_server_is_reported_with_its_package(node: Node, kind: type[FileShare]) -> None:
     given: dict[str, PropertyValue] = {"folder": str(node.folder), "clients": ["192.0.2.0/24"], "port": 12049}
     given |= {"share_name": "files", "guests": True} if kind is SambaShare else {}
     context = MemoryContext(complete_properties(kind.manifest, given), World(answer_call=lambda *_: (127, False)))
@@ -282,7 +282,7 @@ def test_value_that_would_add_settings_to_the_server_is_refused(name: str, value
 
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
-def test_folder_that_a_user_could_replace_by_a_link_after_the_start_is_not_shared(node: Node) -> None:
+def test_directory_that_a_user_could_replace_by_a_link_after_the_start_is_not_shared(node: Node) -> None:
     """Samba follows the path again for each client."""
     (node.folder / "inner").mkdir()
     refusal = node.refusal(node.samba(folder=str(node.folder / "inner")))

@@ -24,15 +24,15 @@ LONG_S = NOW_S + 60.0
 class Watched:
     """The watchdog of a host without its thread. The test calls its checks."""
 
-    def __init__(self, folder: Path, loop: asyncio.AbstractEventLoop) -> None:
-        self.page = LeaseWriter(folder / "lease")
+    def __init__(self, directory: Path, loop: asyncio.AbstractEventLoop) -> None:
+        self.page = LeaseWriter(directory / "lease")
         self.page.write(1, LONG_S, end_limit_s=0.15)
         self.loop = loop
         self.calls = CallTable()
         self.reported: list[set[str]] = []
-        lease = LeaseReader(folder / "lease")
+        lease = LeaseReader(directory / "lease")
         self.keeper = WatchdogThread(
-            loop, self.calls, lease, folder / "offender", lambda over: self.reported.append(set(over))
+            loop, self.calls, lease, directory / "offender", lambda over: self.reported.append(set(over))
         )
 
     def check(self, now_s: float = NOW_S) -> list[set[str]]:

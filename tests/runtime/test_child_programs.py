@@ -111,7 +111,7 @@ async def test_program_that_cannot_die_is_not_waited_for(tmp_path: Path) -> None
     """A process that writes to a frozen file system waits in the kernel, as it does for a disk that hangs."""
 
     async def shell(script: str, limit_s: float = LONG_S) -> Ended:
-        return await ChildProgram(("sh", "-ec", script), limit_s=limit_s, folder=str(tmp_path)).run()
+        return await ChildProgram(("sh", "-ec", script), limit_s=limit_s, directory=str(tmp_path)).run()
 
     made = await shell("truncate -s 4M disk; mkfs.ext4 -q disk; mkdir at; mount -o loop disk at; fsfreeze -f at")
     try:

@@ -24,9 +24,9 @@ NOT_GIVEN: dict[str, PropertyValue] = {"way": "arp", "subnet_mask": "", "network
 
 
 @contextmanager
-def running(path: Path, *words: str, folder: Path | None = None) -> Iterator[subprocess.Popen[bytes]]:
+def running(path: Path, *words: str, directory: Path | None = None) -> Iterator[subprocess.Popen[bytes]]:
     """Run a program that somebody started by hand, and write its PID file."""
-    with subprocess.Popen(words, cwd=folder) as process:
+    with subprocess.Popen(words, cwd=directory) as process:
         while process.poll() is None and not Path(f"/proc/{process.pid}/cmdline").read_bytes():
             pass  # the kernel reports the start of a program a moment before it shows the command line
         path.write_text(f"{process.pid}\n")
@@ -105,7 +105,7 @@ async def test_program_of_root_that_only_reads_the_script_is_not_ended(tmp_path:
         assert isinstance(found.problem, CannotComeOnlineHere)
 
 
-async def test_process_is_recognised_only_if_it_runs_in_the_same_working_folder(tmp_path: Path) -> None:
+async def test_process_is_recognised_only_if_it_runs_in_the_same_working_directory(tmp_path: Path) -> None:
     script, path = tmp_path / "worker.py", tmp_path / "worker.pid"
     script.write_text("import signal; signal.pause()")
     properties: dict[str, PropertyValue] = {
@@ -113,7 +113,7 @@ async def test_process_is_recognised_only_if_it_runs_in_the_same_working_folder(
         "user": "root",
         "pid_file": str(path),
     }
-    with running(path, sys.executable, "worker.py", folder=tmp_path) as process:
+    with running(path, sys.executable, "worker.py", directory=tmp_path) as process:
         elsewhere = await run_calls(GenericApplication, properties, World(), "open", "probe")
         assert isinstance(elsewhere.problem, CannotComeOnlineHere)
         here = {**properties, "working_folder": str(tmp_path)}

@@ -29,7 +29,7 @@ PAGES_WITH_PROGRAMS: Final = {
 
 
 def test_every_script_is_run_by_a_test() -> None:
-    files = (path for folder in ("scripts", "packaging", "bench") for path in (ROOT / folder).iterdir())
+    files = (path for directory in ("scripts", "packaging", "bench") for path in (ROOT / directory).iterdir())
     scripts = {str(path.relative_to(ROOT)) for path in files if path.is_file() and path.read_bytes()[:2] == b"#!"}
     called = {one for caller, named in CALLERS.items() for one in named if one in (ROOT / caller).read_text()}
     assert scripts == called, "run a new script in tests/lab/tools/test_scripts.py, and add it to CALLERS"

@@ -98,10 +98,10 @@ def calls_in(path: Path) -> list[tuple[ast.AST, ast.Call]]:
     return [(function, node) for function in functions for node in ast.walk(function) if isinstance(node, ast.Call)]
 
 
-def calls_of(folder: str, name: str) -> Iterator[tuple[ast.AST, ast.Call]]:
+def calls_of(directory: str, name: str) -> Iterator[tuple[ast.AST, ast.Call]]:
     """Return every call of this function or method below a folder, with the function in which it stands."""
     for path in parsed():
-        for function, call in calls_in(path) if path.is_relative_to(SOURCE / folder) else ():
+        for function, call in calls_in(path) if path.is_relative_to(SOURCE / directory) else ():
             if name in {getattr(call.func, "id", ""), getattr(call.func, "attr", "")}:
                 yield function, call
 

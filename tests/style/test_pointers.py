@@ -11,7 +11,7 @@ from typing import Final
 
 ROOT: Final = Path(__file__).parents[2]
 DOCS: Final = ROOT / "docs"
-FILES: Final = [path for folder in ("src", "tests", "bench") for path in (ROOT / folder).rglob("*.py")]
+FILES: Final = [path for directory in ("src", "tests", "bench") for path in (ROOT / directory).rglob("*.py")]
 
 HEADING: Final = re.compile(r"^#+ (\d+(?:\.\d+)*)", re.MULTILINE)
 PAGE: Final = re.compile(r"(design|behaviours 0\d)((?:,? (?:and |to )?§\d+(?:\.\d+)*)+)")
@@ -59,7 +59,7 @@ def test_every_module_that_a_page_names_exists() -> None:
     lost = {
         f"{path.relative_to(ROOT)}: {module}"
         for path, module in named
-        if not any((ROOT / folder / module).exists() for folder in (".", "src/quorate"))
+        if not any((ROOT / directory / module).exists() for directory in (".", "src/quorate"))
     }
     assert len(named) > len(lost)
     assert not lost

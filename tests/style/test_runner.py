@@ -46,10 +46,10 @@ TWO_OWNERS: Final = """try:
             stand_still(); raise TimeoutError"""
 
 
-def run_tests(root: Path, failure: str, *, folder: str = "lab", other_file: str = "") -> Run:
+def run_tests(root: Path, failure: str, *, directory: str = "lab", other_file: str = "") -> Run:
     """Run a tiny project with a test that passes, and a test that fails at its first try."""
-    (root / "tests" / folder).mkdir(parents=True)
-    (root / "tests" / folder / "test_once.py").write_text(TESTS.format(failure=failure))
+    (root / "tests" / directory).mkdir(parents=True)
+    (root / "tests" / directory / "test_once.py").write_text(TESTS.format(failure=failure))
     (root / "tests/test_other.py").write_text(other_file)
     (root / "pytest.ini").write_text("[pytest]\nmarkers =\n  etcd\n  conformance\n")
     run = Run(root, root)
@@ -71,18 +71,18 @@ def test_test_on_real_nodes_runs_once_more_after_a_stall(tmp_path: Path, capfd: 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("failure", "folder", "failures"),
+    ("failure", "directory", "failures"),
     [
         pytest.param("stand_still(ended_s=1); raise TimeoutError", "lab", 1, id="stall at another time"),
         pytest.param(AFTER_A_STALL, "api", 1, id="no real nodes"),
         pytest.param(TWO_OWNERS, "lab", 2, id="broken promise"),
     ],
 )
-def test_no_other_failure_gets_a_second_try(tmp_path: Path, failure: str, folder: str, failures: int) -> None:
-    run = run_tests(tmp_path, failure, folder=folder)
+def test_no_other_failure_gets_a_second_try(tmp_path: Path, failure: str, directory: str, failures: int) -> None:
+    run = run_tests(tmp_path, failure, directory=directory)
     assert (tmp_path / "tries").read_text() == "x"
     assert len(run.with_result("failed")) == failures
-    assert "TimeoutError" in run.outcomes[f"tests/{folder}/test_once.py::test_fails_once"].reason
+    assert "TimeoutError" in run.outcomes[f"tests/{directory}/test_once.py::test_fails_once"].reason
     assert run.passed_behaviours() == {"AA-01"}
 
 
@@ -210,8 +210,14 @@ def test_unknown_part_of_the_soak_is_refused_with_the_names_of_all_parts() -> No
 
 def test_no_test_checks_a_promise_with_a_plain_assertion() -> None:
     plain = re.compile(r"assert .*(both_active\(|active_on_two_nodes|\blost\()")
-    folders = ("lab", "lab/quorum", "packaging", "resource_host", "helpers/real_nodes")  # the tests with real programs
-    files = (path for folder in folders for path in (ROOT / "tests" / folder).glob("*.py"))
+    directories = (
+        "lab",
+        "lab/quorum",
+        "packaging",
+        "resource_host",
+        "helpers/real_nodes",
+    )  # the tests with real programs
+    files = (path for directory in directories for path in (ROOT / "tests" / directory).glob("*.py"))
     found = [
         f"{path.name}: {line.strip()}" for path in files for line in path.read_text().splitlines() if plain.search(line)
     ]

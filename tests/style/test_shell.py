@@ -77,7 +77,7 @@ def test_shellcheck_finds_nothing(tmp_path: Path) -> None:
 
 
 def test_no_shell_script_is_a_string_in_python() -> None:
-    modules = (path for folder in ("src", "bench", "packaging") for path in (ROOT / folder).rglob("*.py"))
+    modules = (path for directory in ("src", "bench", "packaging") for path in (ROOT / directory).rglob("*.py"))
     found = {str(path.relative_to(ROOT)): lines_with_shell(path.read_text()) for path in modules}
     new = {name: lines for name, lines in found.items() if len(lines) != ALLOWED.get(name, (0, ""))[0]}
     assert not new, f"move the code to shell/NAME.sh, and use quorate.runtime.shell_scripts: {new}"
@@ -92,7 +92,7 @@ def test_script_in_a_string_is_found(source: str) -> None:
 
 
 def test_every_script_is_read_by_a_module_beside_it() -> None:
-    for folder in (*ROOT.glob("src/**/shell"), ROOT / "bench/shell"):
-        source = "".join(path.read_text() for path in folder.parent.glob("*.py"))
+    for directory in (*ROOT.glob("src/**/shell"), ROOT / "bench/shell"):
+        source = "".join(path.read_text() for path in directory.parent.glob("*.py"))
         read = set(re.findall(r'read_script\(\s*__file__,\s*"([\w-]+)"', source))
-        assert {path.stem for path in folder.iterdir()} == read
+        assert {path.stem for path in directory.iterdir()} == read

@@ -204,7 +204,7 @@ async def test_assistant_says_which_nodes_lack_something_and_excludes_them(brows
         )
         world.checks["generic_application"] = (program,)
     replica = asyncio.create_task(second.follow())
-    assert not await server.start(second, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(tmp_path).pki))
+    assert not await server.start(second, None, [("127.0.0.1", 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki))
     await browser.world.put(
         (
             f"{keys.SPEC_NODE}2",

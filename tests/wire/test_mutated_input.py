@@ -130,10 +130,10 @@ def read_backup(data: bytes) -> None:
 
 def read_log(data: bytes) -> None:
     """Read the log of an etcd member with that content."""
-    with tempfile.TemporaryDirectory() as folder:
-        (Path(folder) / "member/wal").mkdir(parents=True)
-        (Path(folder) / "member/wal/0.wal").write_bytes(data)
-        log_end.read_log_end(Path(folder))
+    with tempfile.TemporaryDirectory() as directory:
+        (Path(directory) / "member/wal").mkdir(parents=True)
+        (Path(directory) / "member/wal/0.wal").write_bytes(data)
+        log_end.read_log_end(Path(directory))
 
 
 def log_record(kind: int, data: bytes) -> bytes:

@@ -167,7 +167,7 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
             keeps_end=True,
             input=encode(message),
             environment=fixed_environment(account) | Proxy.of_node().for_programs(),
-            folder="/",
+            directory="/",
             user=account,
             linger_s=LIMIT_S,  # a script can leave the sending to a program in the background
         ).run()

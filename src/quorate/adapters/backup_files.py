@@ -36,13 +36,13 @@ def target_problems(target: Path) -> list[Problem]:
 
     The command checks the target before it sends a request to the cluster (DB-11).
     """
-    folder = target if target.is_dir() else target.parent
-    if not folder.is_dir():
-        return [error("backup_folder_missing", where=str(target), folder=folder)]
+    directory = target if target.is_dir() else target.parent
+    if not directory.is_dir():
+        return [error("backup_folder_missing", where=str(target), folder=directory)]
     if target.exists() and not target.is_dir() and not target.is_file():
         return [error("backup_target_unfit", where=str(target), target=target)]
-    if not os.access(folder, os.W_OK | os.X_OK):
-        return [error("backup_folder_read_only", where=str(target), folder=folder)]
+    if not os.access(directory, os.W_OK | os.X_OK):
+        return [error("backup_folder_read_only", where=str(target), folder=directory)]
     return []
 
 
@@ -57,7 +57,7 @@ def write_backup(target: Path, manifest: BackupManifest, data: bytes) -> Path:
     path = target / backup_name(manifest) if target.is_dir() else target
     try:
         with locate_file(str(path.absolute()), follow=False) as location:
-            write_file(location.folder, location.name, data)
+            write_file(location.directory, location.name, data)
     except OSError as problem:
         why = problem.strerror or problem
         raise Refused([error("backup_not_written", where=str(path), file=path, problem=why)]) from problem
@@ -68,7 +68,7 @@ def read_backup(path: Path) -> bytes:
     """Return the bytes of a backup file. Raises Refused."""
     try:
         with locate_file(str(path.absolute())) as location:
-            descriptor = open_regular(location.folder, location.name, os.O_RDONLY)
+            descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
         with os.fdopen(descriptor, "rb") as file:
             size_bytes = os.fstat(descriptor).st_size
             if size_bytes > MAX_SIZE_BYTES:
@@ -89,7 +89,7 @@ def scheduled_name(manifest: BackupManifest) -> str:
     return f"quorate-scheduled-{manifest.cluster_id}-{at}-r{manifest.generation}.{manifest.revision}.tar"
 
 
-def remove_old_backups(folder: Path, cluster_id: str, keep: int, now_s: float) -> tuple[Path, ...]:
+def remove_old_backups(directory: Path, cluster_id: str, keep: int, now_s: float) -> tuple[Path, ...]:
     """Keep the newest `keep` scheduled backups, and remove older ones and old partial files. Raises OSError.
 
     Return the paths of the removed files. Only files whose whole name has the form of a scheduled backup of this
@@ -99,7 +99,7 @@ def remove_old_backups(folder: Path, cluster_id: str, keep: int, now_s: float) -
     own = re.compile(rf"quorate-scheduled-{re.escape(cluster_id)}-[0-9T]+Z-r(\d+)\.(\d+)\.tar")
     partial = re.compile(rf"\.{own.pattern}\.[0-9a-f]+\.partial")
     whole, removed = list[tuple[int, int, str]](), list[Path]()
-    for path in folder.iterdir():
+    for path in directory.iterdir():
         if path.is_symlink() or not path.is_file():
             continue
         found = own.fullmatch(path.name)
@@ -108,9 +108,9 @@ def remove_old_backups(folder: Path, cluster_id: str, keep: int, now_s: float) -
         elif partial.fullmatch(path.name) and now_s - path.stat().st_mtime > STALE_S:
             removed.append(path)
     surplus = sorted(whole)[: max(0, len(whole) - keep)]
-    removed += [folder / name for _, _, name in surplus]
+    removed += [directory / name for _, _, name in surplus]
     for path in removed:
         # In a shared directory, another node may have removed the file.
         with contextlib.suppress(FileNotFoundError), locate_file(str(path), follow=False) as location:
-            os.unlink(location.name, dir_fd=location.folder)
+            os.unlink(location.name, dir_fd=location.directory)
     return tuple(removed)

@@ -36,18 +36,18 @@ It is far higher than MAX_REPORTED_CHARACTERS, because passwords and empty lines
 class InstalledAgents:
     """Runs the fence agents in one directory."""
 
-    def __init__(self, folder: str) -> None:
-        self._folder = Path(folder)
+    def __init__(self, directory: str) -> None:
+        self._directory = Path(directory)
 
     def has(self, agent: str) -> bool:
         """Return True if a fence agent with this name is installed."""
-        return is_agent(agent) and os.access(self._folder / agent, os.X_OK)
+        return is_agent(agent) and os.access(self._directory / agent, os.X_OK)
 
     async def call(self, agent: str, inputs: Mapping[str, str], limit_s: float) -> AgentAnswer:
         """Run a fence agent and return its result. It is killed after `limit_s`, or on cancellation."""
         if not is_agent(agent):  # the name comes from the store, and this process is root
             return AgentAnswer(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
-        program = self._folder / agent
+        program = self._directory / agent
         if reason := command_problem((str(program),)):
             return AgentAnswer(None, f"{program} must not run as root, because {reason}")
         lines = "".join(f"{name}={_protected(value)}\n" for name, value in inputs.items())
@@ -61,7 +61,7 @@ class InstalledAgents:
                 errors="in output",
                 environment=fixed_environment() | (Proxy.of_node().for_programs() if agent in CLOUD_AGENTS else {}),
                 is_urgent=True,
-                folder="/",
+                directory="/",
                 linger_s=limit_s,  # a child of the agent may still be powering off the node
             ).run()
         except OSError as problem:

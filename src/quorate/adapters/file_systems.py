@@ -143,14 +143,14 @@ def has_failed(mount: Mount) -> bool:
     if mount.type != "xfs":
         return not mount.options.isdisjoint({"emergency_ro", "shutdown"})
     with contextlib.suppress(OSError):  # a failed path lookup says nothing about the mount itself
-        folder = os.open(mount.point, os.O_PATH | os.O_CLOEXEC)
+        directory = os.open(mount.point, os.O_PATH | os.O_CLOEXEC)
         try:
-            os.fstat(folder)
+            os.fstat(directory)
         except OSError as problem:
-            is_this_mount = f"mnt_id:\t{mount.number}\n" in Path(f"/proc/self/fdinfo/{folder}").read_text()
+            is_this_mount = f"mnt_id:\t{mount.number}\n" in Path(f"/proc/self/fdinfo/{directory}").read_text()
             return problem.errno == errno.EIO and is_this_mount
         finally:
-            os.close(folder)
+            os.close(directory)
     return False
 
 
@@ -162,7 +162,7 @@ def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
     if mount.type not in CAN_BE_SHUT_DOWN:
         raise OSError(errno.ENOTSUP, f"the kernel cannot shut down {mount.type}")
     try:
-        folder = os.open(mount.point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        directory = os.open(mount.point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError as problem:
         # After a shutdown, XFS fails to open directories on all mounts of the file system. And a single-file bind
         # mount, as containers use, is not a directory.
@@ -173,17 +173,17 @@ def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
         return
     try:
         # After a concurrent unmount, this directory belongs to another file system, perhaps the root one.
-        if os.fstat(folder).st_dev != mount.device:
+        if os.fstat(directory).st_dev != mount.device:
             raise OSError(errno.ESTALE, f"another file system is mounted on {mount.point} now")
-        shut_down_at(folder, write_everything=write_everything)
+        shut_down_at(directory, write_everything=write_everything)
     finally:
-        os.close(folder)
+        os.close(directory)
     _record(mount)
 
 
-def shut_down_at(folder: int, *, write_everything: bool = False) -> None:
+def shut_down_at(directory: int, *, write_everything: bool = False) -> None:
     """Like `shut_down`, but for an open directory descriptor. Raises OSError."""
-    fcntl.ioctl(folder, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if write_everything else _WRITE_NOTHING))
+    fcntl.ioctl(directory, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if write_everything else _WRITE_NOTHING))
 
 
 def drop_cache(device: str) -> None:

@@ -32,7 +32,7 @@ MAX_ATTRIBUTES_BYTES: Final = 64 << 10
 
 _NEW: Final = "new"
 """Name of a new file in its temporary directory."""
-_FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+_DIRECTORY: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 class TreeTooLarge(Exception):
@@ -51,13 +51,13 @@ class TreeChanging(Exception):
 
 
 class _Found(LocalValue):
-    """A file, directory or symlink called `name` in the open directory `folder`.
+    """A file, directory or symlink called `name` in the open directory `directory`.
 
     For a directory, `opened` is its own descriptor.
     """
 
     path: str
-    folder: int
+    directory: int
     name: str
     status: os.stat_result
     opened: int = -1
@@ -96,7 +96,7 @@ def _walk_tree(root: Path) -> Iterator[_Found]:
             location = stack.enter_context(locate_file(str(root), follow=False))
         except FileNotFoundError:
             return
-        yield from _Walk().walk(location.folder, location.name, "", 0)
+        yield from _Walk().walk(location.directory, location.name, "", 0)
 
 
 class _Walk:
@@ -106,17 +106,17 @@ class _Walk:
         self._left_bytes = MAX_CHECKPOINT_KIB << 10
         """Remaining byte budget for names and paths."""
 
-    def walk(self, folder: int, name: str, path: str, depth: int) -> Iterator[_Found]:
-        status = _stat_entry(folder, name)
+    def walk(self, directory: int, name: str, path: str, depth: int) -> Iterator[_Found]:
+        status = _stat_entry(directory, name)
         if status is None:
             return
         if stat.S_ISREG(status.st_mode) or stat.S_ISLNK(status.st_mode):
-            yield _Found(path, folder, name, status)
+            yield _Found(path, directory, name, status)
         if not stat.S_ISDIR(status.st_mode):
             return
-        opened = _open_folder(folder, name, depth)
+        opened = _open_directory(directory, name, depth)
         try:
-            yield _Found(path, folder, name, os.fstat(opened), opened)
+            yield _Found(path, directory, name, os.fstat(opened), opened)
             for below in self._sorted(opened, path):
                 yield from self.walk(opened, below, f"{path}/{below}" if path else below, depth + 1)
         finally:
@@ -135,11 +135,11 @@ class _Walk:
         return sorted(found)
 
 
-def _open_folder(folder: int, name: str, depth: int = 0) -> int:
+def _open_directory(directory: int, name: str, depth: int = 0) -> int:
     if depth > MAX_DEPTH:
         raise TreeTooLarge(f"the directory has more than {MAX_DEPTH} levels of subdirectories")
     try:
-        return os.open(name, _FOLDER, dir_fd=folder)
+        return os.open(name, _DIRECTORY, dir_fd=directory)
     except (FileNotFoundError, NotADirectoryError) as problem:
         raise TreeChanging(f"{name} was replaced while it was read: it is not a directory any more") from problem
 
@@ -152,19 +152,19 @@ def _names(opened: int) -> Iterator[str]:
 
 
 def _is_temporary(name: str) -> bool:
-    """Return True if the name is that of a `_closed_folder`."""
+    """Return True if the name is that of a `_private_directory`."""
     return name.startswith(".quorate-") and name.endswith(".partial")
 
 
 def _read(found: _Found) -> FileEntry:
     path, status = found.path, found.status
     if stat.S_ISLNK(status.st_mode):
-        target = os.readlink(found.name, dir_fd=found.folder)
+        target = os.readlink(found.name, dir_fd=found.directory)
         return FileEntry(path=path, kind="link", user=status.st_uid, group=status.st_gid, target=target)
     if stat.S_ISDIR(status.st_mode):
         return _make_entry(path, found.opened, status, b"")
     try:
-        descriptor = open_regular(found.folder, found.name, os.O_RDONLY)
+        descriptor = open_regular(found.directory, found.name, os.O_RDONLY)
     except (FileNotFoundError, UnsafePath) as problem:
         raise TreeChanging(f"{path} was replaced while it was read: it is not a file any more") from problem
     with os.fdopen(descriptor, "rb") as file:
@@ -206,21 +206,21 @@ def write_tree(root: Path, tree: FileTree) -> None:
             below.setdefault(parent, {})[name] = entry
     with locate_file(str(root), follow=False, make_folders=True) as location:
         if tree.entries:
-            _put(location.folder, location.name, tree.entries[0], below)
+            _put(location.directory, location.name, tree.entries[0], below)
         else:
-            _remove(location.folder, location.name)
+            _remove(location.directory, location.name)
 
 
-def _put(folder: int, name: str, entry: FileEntry, below: dict[str, dict[str, FileEntry]]) -> None:
+def _put(directory: int, name: str, entry: FileEntry, below: dict[str, dict[str, FileEntry]]) -> None:
     if entry.kind != "folder":
-        _put_file(folder, name, entry)
+        _put_file(directory, name, entry)
         return
-    there = _stat_entry(folder, name)
+    there = _stat_entry(directory, name)
     if there is not None and not stat.S_ISDIR(there.st_mode):
-        os.unlink(name, dir_fd=folder)
+        os.unlink(name, dir_fd=directory)
     with contextlib.suppress(FileExistsError):
-        os.mkdir(name, 0o700, dir_fd=folder)
-    opened = _open_folder(folder, name)
+        os.mkdir(name, 0o700, dir_fd=directory)
+    opened = _open_directory(directory, name)
     try:
         with contextlib.suppress(PermissionError):  # chown first, so that the new directory is not seen owned by root
             os.fchown(opened, entry.user, entry.group)
@@ -235,39 +235,39 @@ def _put(folder: int, name: str, entry: FileEntry, below: dict[str, dict[str, Fi
         os.close(opened)
 
 
-def _stat_entry(folder: int, name: str) -> os.stat_result | None:
+def _stat_entry(directory: int, name: str) -> os.stat_result | None:
     try:
-        return os.stat(name, dir_fd=folder, follow_symlinks=False)
+        return os.stat(name, dir_fd=directory, follow_symlinks=False)
     except FileNotFoundError:
         return None
 
 
-def _remove(folder: int, name: str, depth: int = 0, *, devices: bool = False) -> None:
+def _remove(directory: int, name: str, depth: int = 0, *, devices: bool = False) -> None:
     """Remove a file, or a directory recursively.
 
     Unless `devices` is True, keep devices, sockets and FIFOs, and the directories that contain them.
     """
-    there = _stat_entry(folder, name)
+    there = _stat_entry(directory, name)
     if there is None:
         return
     if stat.S_ISDIR(there.st_mode):
-        opened = _open_folder(folder, name, depth)
+        opened = _open_directory(directory, name, depth)
         try:
             for below in _names(opened):
                 _remove(opened, below, depth + 1, devices=devices)
         finally:
             os.close(opened)
         with contextlib.suppress(OSError):  # the directory may still contain a device, socket or FIFO
-            os.rmdir(name, dir_fd=folder)
+            os.rmdir(name, dir_fd=directory)
     elif devices or stat.S_ISREG(there.st_mode) or stat.S_ISLNK(there.st_mode):
-        os.unlink(name, dir_fd=folder)
+        os.unlink(name, dir_fd=directory)
 
 
-def _put_file(folder: int, name: str, entry: FileEntry) -> None:
-    there = _stat_entry(folder, name)
+def _put_file(directory: int, name: str, entry: FileEntry) -> None:
+    there = _stat_entry(directory, name)
     if there is not None and stat.S_ISDIR(there.st_mode):
-        _remove(folder, name, devices=True)
-    with _closed_folder(folder) as closed:
+        _remove(directory, name, devices=True)
+    with _private_directory(directory) as closed:
         if entry.kind == "link":
             os.symlink(entry.target, _NEW, dir_fd=closed)
             with contextlib.suppress(PermissionError):  # without root all files belong to one user
@@ -279,20 +279,20 @@ def _put_file(folder: int, name: str, entry: FileEntry) -> None:
                 file.flush()
                 os.fsync(descriptor)
                 _set_attributes(descriptor, entry)
-        os.replace(_NEW, name, src_dir_fd=closed, dst_dir_fd=folder)
+        os.replace(_NEW, name, src_dir_fd=closed, dst_dir_fd=directory)
 
 
 @contextlib.contextmanager
-def _closed_folder(folder: int) -> Iterator[int]:
-    """Create and open a private temporary directory inside `folder`. Raises OSError, TreeChanging.
+def _private_directory(directory: int) -> Iterator[int]:
+    """Create and open a private temporary directory inside `directory`. Raises OSError, TreeChanging.
 
-    New files are staged there. Otherwise the owner of `folder` could move a new symlink away while root still owns it,
+    New files are staged there. Otherwise the owner of `directory` could move a new symlink away while root still owns it,
     and root would later follow it.
     """
     name = f".quorate-{secrets.token_hex(6)}.partial"
-    os.mkdir(name, 0o700, dir_fd=folder)
+    os.mkdir(name, 0o700, dir_fd=directory)
     try:
-        opened = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=folder)
+        opened = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=directory)
         try:
             status = os.fstat(opened)
             if status.st_uid != os.geteuid() or stat.S_IMODE(status.st_mode) & 0o077:
@@ -304,7 +304,7 @@ def _closed_folder(folder: int) -> Iterator[int]:
             os.close(opened)
     finally:
         with contextlib.suppress(OSError):
-            os.rmdir(name, dir_fd=folder)
+            os.rmdir(name, dir_fd=directory)
 
 
 def _set_attributes(descriptor: int, entry: FileEntry) -> None:

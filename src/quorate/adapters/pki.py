@@ -25,7 +25,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorate.certificates import read_certificate
-from quorate.files.paths import flush_folder, make_folder
+from quorate.files.paths import fsync_directory, make_folder
 from quorate.model.base import LocalValue
 from quorate.model.shared_keys import certificates
 
@@ -95,9 +95,9 @@ def _authority(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validi
     return Issued(_pem(builder.sign(key, hashes.SHA256())), _key_pem(key))
 
 
-def read_authority(folder: Path, certificate: str, key: str) -> Issued:
+def read_authority(directory: Path, certificate: str, key: str) -> Issued:
     """Load the signing CA from its certificate and key files. Raises OSError and ValueError."""
-    return signing_authority((folder / certificate).read_text(), (folder / key).read_bytes())
+    return signing_authority((directory / certificate).read_text(), (directory / key).read_bytes())
 
 
 def signing_authority(authorities: str, key: bytes) -> Issued:
@@ -190,17 +190,17 @@ def matches(certificate: bytes, key: bytes) -> bool:
     return _public_bytes(public) == _public_bytes(_load_key(key).public_key())
 
 
-def write_files(folder: Path, contents: Mapping[str, bytes]) -> None:
+def write_files(directory: Path, contents: Mapping[str, bytes]) -> None:
     """Write certificates and keys into their own directory, and fsync them. Keys get mode 0600."""
-    make_folder(folder, 0o700)
+    make_folder(directory, 0o700)
     for name, content in contents.items():
         mode = 0o600 if name.endswith(".key") else 0o644
-        descriptor = os.open(folder / name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
+        descriptor = os.open(directory / name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
         with os.fdopen(descriptor, "wb") as file:
             file.write(content)
             file.flush()
             os.fsync(file.fileno())
-    flush_folder(folder)
+    fsync_directory(directory)
 
 
 def _builder(

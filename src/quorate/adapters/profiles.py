@@ -33,7 +33,7 @@ class Profile(Value, frozen=True, kw_only=True):
     """SHA-256 hashes of the public keys of the nodes."""
 
 
-def profile_folder() -> Path:
+def contexts_directory() -> Path:
     """Return the directory that holds the saved contexts."""
     root = os.environ.get("QUORATE_ROOT", "/")
     if root != "/":
@@ -44,36 +44,36 @@ def profile_folder() -> Path:
 
 def save_profile(profile: Profile) -> Path:
     """Save a context for this user. Return its directory, which also holds the PEM files."""
-    folder = profile_folder() / file_name(profile.cluster)
-    write_profile(folder, profile)
-    return folder
+    directory = contexts_directory() / file_name(profile.cluster)
+    write_profile(directory, profile)
+    return directory
 
 
-def write_profile(folder: Path, profile: Profile) -> None:
+def write_profile(directory: Path, profile: Profile) -> None:
     """Write or replace the files of a context, readable only by their owner."""
-    with _open_folder(folder, new=False) as (_, opened):
+    with _open_directory(directory, new=False) as (_, opened):
         write_files(opened, profile)
 
 
-def write_files(folder: int, profile: Profile) -> None:
+def write_files(directory: int, profile: Profile) -> None:
     """Write the files of a context into an open directory."""
     contents = (profile.certificate.encode(), profile.key.encode(), profile.authority.encode(), encode(profile))
     for name, content in zip(FILES, contents, strict=True):
-        write_file(folder, name, content)
+        write_file(directory, name, content)
 
 
 @contextlib.contextmanager
-def new_folder(folder: Path) -> Iterator[int]:
+def new_directory(directory: Path) -> Iterator[int]:
     """Create a directory for a context and yield its descriptor. Remove it if the `with` block fails.
 
     Raises Refused if it already exists: another user could have prepared it in order to read the key.
     """
     with contextlib.ExitStack() as stack:
         try:
-            parent, opened = stack.enter_context(_open_folder(folder, new=True))
+            parent, opened = stack.enter_context(_open_directory(directory, new=True))
         except OSError as problem:
             why = problem.strerror or problem
-            raise Refused([error("folder_unusable", where="folder", folder=folder, problem=why)]) from problem
+            raise Refused([error("folder_unusable", where="folder", folder=directory, problem=why)]) from problem
         try:
             yield opened
         except BaseException:
@@ -81,27 +81,27 @@ def new_folder(folder: Path) -> Iterator[int]:
                 with contextlib.suppress(OSError):
                     os.unlink(name, dir_fd=opened)
             with contextlib.suppress(OSError):
-                os.rmdir(parent.name, dir_fd=parent.folder)
+                os.rmdir(parent.name, dir_fd=parent.directory)
             raise
 
 
 @contextlib.contextmanager
-def _open_folder(folder: Path, *, new: bool) -> Iterator[tuple[FileLocation, int]]:
+def _open_directory(directory: Path, *, new: bool) -> Iterator[tuple[FileLocation, int]]:
     """Open a context's directory, creating it if needed. Raises OSError.
 
     An unprivileged owner of the parent can replace it at any time, so no file is written by path.
     """
-    with locate_file(str(folder.absolute()), follow=not new, make_folders=not new) as location:
+    with locate_file(str(directory.absolute()), follow=not new, make_folders=not new) as location:
         try:
-            os.mkdir(location.name, 0o700, dir_fd=location.folder)
+            os.mkdir(location.name, 0o700, dir_fd=location.directory)
         except FileExistsError:
             if new:
                 raise
         flags = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
-        opened = os.open(location.name, flags, dir_fd=location.folder)
+        opened = os.open(location.name, flags, dir_fd=location.directory)
         try:
             if new and os.fstat(opened).st_uid != os.geteuid():
-                raise UnsafePath(f"another user has created a directory at {folder}")
+                raise UnsafePath(f"another user has created a directory at {directory}")
             yield location, opened
         finally:
             os.close(opened)
@@ -111,7 +111,7 @@ def load_profiles() -> dict[str, Profile]:
     """Return all saved contexts by directory name. Raises Refused if one is corrupt."""
     found: dict[str, Profile] = {}
     try:
-        paths = sorted(profile_folder().glob("*/profile.json"))
+        paths = sorted(contexts_directory().glob("*/profile.json"))
     except OSError:
         return found
     for path in paths:

@@ -134,17 +134,17 @@ class ProgramGroup:
         self._controllers = controllers
         wanted: dict[Controller, int] = {"pids": limits.processes, "memory": limits.memory_mib * MIB}
         self._last = LimitCounts()
-        self._folders: dict[Controller, Path] = {}
+        self._directories: dict[Controller, Path] = {}
         try:
             parents = {controller: controllers.parent(controller) for controller, most in wanted.items() if most}
-            while not self._folders:
+            while not self._directories:
                 name = next(names)
                 if all(_recreate_group(parent / name) for parent in set(parents.values())):
-                    self._folders = {controller: parent / name for controller, parent in parents.items()}
+                    self._directories = {controller: parent / name for controller, parent in parents.items()}
             if limits.processes:
-                (self._folders["pids"] / "pids.max").write_text(str(limits.processes))
+                (self._directories["pids"] / "pids.max").write_text(str(limits.processes))
             if limits.memory_mib:
-                controllers.limit_memory(self._folders["memory"], wanted["memory"])
+                controllers.limit_memory(self._directories["memory"], wanted["memory"])
         except OSError as problem:
             self.remove()
             raise LimitsUnavailable(f"cgroups cannot be created on this machine: {problem}") from problem
@@ -152,13 +152,13 @@ class ProgramGroup:
     @property
     def procs_files(self) -> tuple[str, ...]:
         """The `cgroup.procs` files to which a process writes 0 to join."""
-        return tuple(str(folder / "cgroup.procs") for folder in dict.fromkeys(self._folders.values()))
+        return tuple(str(directory / "cgroup.procs") for directory in dict.fromkeys(self._directories.values()))
 
     def limit_counts(self) -> LimitCounts:
         """Return how often the limits were hit. After `remove`, return the final counts."""
-        if not self._folders:
+        if not self._directories:
             return self._last
-        pids, memory = self._folders.get("pids"), self._folders.get("memory")
+        pids, memory = self._directories.get("pids"), self._directories.get("memory")
         with contextlib.suppress(OSError):
             self._last = LimitCounts(
                 _count(pids / "pids.events", "max") if pids is not None else 0,
@@ -169,10 +169,10 @@ class ProgramGroup:
     def remove(self) -> None:
         """Remove the cgroups after the program has exited. Leftovers are replaced when their name is reused."""
         self.limit_counts()
-        for folder in set(self._folders.values()):
+        for directory in set(self._directories.values()):
             with contextlib.suppress(OSError):
-                folder.rmdir()
-        self._folders = {}
+                directory.rmdir()
+        self._directories = {}
 
 
 @functools.cache

@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.files.control_groups import control_group_folder, kill_processes_in
+from quorate.files.control_groups import cgroup_directory, kill_processes_in
 from quorate.model.base import LocalValue
 from quorate.model.resources import unit_forms
 from quorate.model.resources.unit_forms import UnitForm
@@ -199,5 +199,5 @@ async def kill_unit(control_group: str) -> None:
 
     One kill is not enough, because systemd can run more commands afterwards (ExecStopPost=).
     """
-    while kill_processes_in(control_group_folder(control_group)):  # noqa: ASYNC110 - each check kills again
+    while kill_processes_in(cgroup_directory(control_group)):  # noqa: ASYNC110 - each check kills again
         await asyncio.sleep(KILL_INTERVAL_S)

@@ -48,9 +48,9 @@ def archive_commits(session: Session, group: str, *, is_needed: bool) -> Databas
         return DatabaseJob()
 
 
-def confirm_adoption(group: str, node: str, folder: str) -> None:
+def confirm_adoption(group: str, node: str, directory: str) -> None:
     """Ask before data are replaced. Raise Refused unless the user agrees."""
-    say(f"The data in {folder} on {node} will replace the data of group {group} on all nodes.", err=True)
+    say(f"The data in {directory} on {node} will replace the data of group {group} on all nodes.", err=True)
     if ask("To go on, type the name of the group", "--yes") != group:
         raise Refused([error("adoption_not_confirmed", group=group)])
 
@@ -67,22 +67,22 @@ def require_adoptable(session: Session, group: str, node: str) -> None:
         raise Refused(lasting)
 
 
-def adoption_commands(group: str, node: str, folder: str, done: int = 0) -> str:
+def adoption_commands(group: str, node: str, directory: str, done: int = 0) -> str:
     """Return the commands that start a group with the data in a directory, without the first `done` ones."""
     steps = (
         ("group", "stop", group, "--wait"),
-        ("replica", "adopt", group, "--node", node, "--directory", folder),
+        ("replica", "adopt", group, "--node", node, "--directory", directory),
         ("group", "start", group),
     )
     return ", then ".join(shlex.join(("quorate", *words)) for words in steps[done:])
 
 
-def use_restored(session: Session, group: str, node: str, folder: str) -> NoReturn:
+def use_restored(session: Session, group: str, node: str, directory: str) -> NoReturn:
     """Restart the group with the data in the directory. After an interruption, name the remaining commands."""
     require_adoptable(session, group, node)  # the restore can have taken hours
-    job = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=folder, will_adopt=True)
+    job = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=directory, will_adopt=True)
     run_job(session, node, job)
-    session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, folder=folder)
+    session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, folder=directory)
     try:
         session.change("POST", "groups", group, "stop")  # the adoption is refused if that has not worked
         changed = session.change("POST", "groups", group, "adopt", body=body)
@@ -92,9 +92,9 @@ def use_restored(session: Session, group: str, node: str, folder: str) -> NoRetu
     except BaseException:
         is_adopted = False
         try:  # an interrupted request can have made its change
-            is_adopted = any(folder in one.record.detail for one in session.fetch(PastChanges, "history").changes)
+            is_adopted = any(directory in one.record.detail for one in session.fetch(PastChanges, "history").changes)
         finally:
-            commands = adoption_commands(group, node, folder, 2 if is_adopted else 0)
+            commands = adoption_commands(group, node, directory, 2 if is_adopted else 0)
             print_problem(warning("restore_not_finished", group=group, commands=commands))
         raise
     session.finish(changed, "online with the restored data")

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, urlsplit
 
-from quorate.adapters.profiles import PROFILE_ENVIRONMENT, Profile, load_profiles, profile_folder
+from quorate.adapters.profiles import PROFILE_ENVIRONMENT, Profile, contexts_directory, load_profiles
 from quorate.certificates import TIME_FORMAT, read_certificate
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
@@ -32,7 +32,7 @@ class Endpoint(LocalValue):
     url: str
     socket: Path | None = None
     profile: Profile | None = None
-    profile_folder: Path | None = None
+    context_directory: Path | None = None
 
     @property
     def words(self) -> str:
@@ -63,7 +63,7 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
     chosen = os.environ.get(PROFILE_ENVIRONMENT, "")
     names = [chosen] if chosen else list(profiles)
     if len(names) == 1 and names[0] in profiles:
-        return endpoints_of(profiles[names[0]], profile_folder() / names[0])
+        return endpoints_of(profiles[names[0]], contexts_directory() / names[0])
     if chosen:
         near, known = similar_name(chosen, profiles), ", ".join(profiles) or "none"
         raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(chosen), known=known)])
@@ -87,19 +87,19 @@ def find_cluster(given: str = "") -> list[Endpoint]:
     if len(names) > 1:
         raise NoConnection([error("several_profiles", known=", ".join(names))])
     if names:
-        return endpoints_of(profiles[names[0]], profile_folder() / names[0])
+        return endpoints_of(profiles[names[0]], contexts_directory() / names[0])
     if given and not _is_address(given, profiles):
         near, known = similar_name(given, profiles), ", ".join(profiles) or "none"
         raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(given), known=known)])
     found = find_endpoints(given)
-    profile, folder = found[0].profile, found[0].profile_folder
-    others = endpoints_of(profile, folder) if profile is not None and folder is not None else []
+    profile, directory = found[0].profile, found[0].context_directory
+    others = endpoints_of(profile, directory) if profile is not None and directory is not None else []
     return list(dict.fromkeys([*found, *others]))
 
 
-def endpoints_of(profile: Profile, folder: Path) -> list[Endpoint]:
+def endpoints_of(profile: Profile, directory: Path) -> list[Endpoint]:
     """Return the endpoints of a context that is saved in this directory."""
-    return [Endpoint(url, profile=profile, profile_folder=folder) for url in profile.endpoints]
+    return [Endpoint(url, profile=profile, context_directory=directory) for url in profile.endpoints]
 
 
 def _is_address(text: str, profiles: Mapping[str, Profile]) -> bool:
@@ -127,8 +127,8 @@ def _parse_endpoint(text: str) -> Endpoint:
     fitting = [name for name, profile in profiles.items() if url in profile.endpoints] or list(profiles)
     chosen = os.environ.get(PROFILE_ENVIRONMENT) or (fitting[0] if fitting else "")
     if chosen not in profiles:
-        raise NoConnection([error("no_credentials", where="endpoint", endpoint=url, folder=profile_folder())])
-    return Endpoint(url, profile=profiles[chosen], profile_folder=profile_folder() / chosen)
+        raise NoConnection([error("no_credentials", where="endpoint", endpoint=url, folder=contexts_directory())])
+    return Endpoint(url, profile=profiles[chosen], context_directory=contexts_directory() / chosen)
 
 
 def path_of(*parts: str) -> str:

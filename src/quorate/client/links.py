@@ -166,7 +166,7 @@ def transport_options(endpoint: Endpoint) -> dict[str, Any]:
     from quorate.client.known_servers import KnownServers  # the ssl module is slow to import
 
     assert endpoint.profile is not None
-    assert endpoint.profile_folder is not None
+    assert endpoint.context_directory is not None
     context = KnownServers.with_keys(endpoint.profile.servers)
-    context.load_cert_chain(endpoint.profile_folder / "client.pem", endpoint.profile_folder / "client.key")
+    context.load_cert_chain(endpoint.context_directory / "client.pem", endpoint.context_directory / "client.key")
     return {"tls": context, "socket_options": KEEP_ALIVE}

@@ -28,8 +28,8 @@ async def renew_profile(
     Return the context, or None if there is none. `me` is the node's response to `GET /v1/me`. `post` sends a request to
     a path and returns the response body, and can raise OSError.
     """
-    profile, folder = endpoint.profile, endpoint.profile_folder
-    if profile is None or folder is None or not me.servers:
+    profile, directory = endpoint.profile, endpoint.context_directory
+    if profile is None or directory is None or not me.servers:
         return profile  # without servers, the node has not read the cluster database yet
     try:
         given = () if endpoint.url in me.endpoints else (endpoint.url,)  # an address that only this user uses
@@ -39,7 +39,7 @@ async def renew_profile(
         if me.certificate_renews and me.certificate_expires_s - datetime.now(UTC).timestamp() < RENEW_DAYS * 86_400:
             present = await _with_new_certificate(present, post)
         if present != profile:
-            write_profile(folder, present)
+            write_profile(directory, present)
     except (Damaged, OSError):
         return profile
     return present

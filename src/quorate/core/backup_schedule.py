@@ -51,6 +51,6 @@ def backup_status_problems(cluster: ClusterSpec, status: BackupStatus, now_s: fl
         ]
     late_s = now_s - status.at_s
     if status.path and late_s > 2 * cluster.backup_interval_min * 60.0 + RETRY_S:
-        interval, folder = cluster.backup_interval_min, cluster.backup_folder
-        return [warning("backup_overdue", where="backup", at=status.at, interval=interval, folder=folder)]
+        interval, directory = cluster.backup_interval_min, cluster.backup_folder
+        return [warning("backup_overdue", where="backup", at=status.at, interval=interval, folder=directory)]
     return []

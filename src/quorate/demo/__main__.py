@@ -23,7 +23,7 @@ from quorate.demo.services import Services
 from quorate.demo.two_nodes import TwoNodes
 from quorate.lab.cluster import clear
 from quorate.lab.loopback import WEAK_ISOLATION
-from quorate.lab.plan import LabError, default_folder
+from quorate.lab.plan import LabError, default_directory
 from quorate.lab.privileges import why_no_namespaces
 from quorate.lab.scenario import GROUP, group_processes, prefer_own_programs
 from quorate.model.problems import error
@@ -132,8 +132,8 @@ def main() -> int:
 
 
 def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
-    folder: Path = default_folder(LAB)
-    if clear(folder):
+    directory: Path = default_directory(LAB)
+    if clear(directory):
         say(f"The lab {LAB} of an earlier run was removed.")
     demo: Demo | None = None
     try:
@@ -149,12 +149,12 @@ def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
         if demo is not None:
             demo.failures.append(failure.problem.what)
     except BaseException:
-        clear(folder)
+        clear(directory)
         with contextlib.suppress(OSError):  # the terminal may be gone
             say("The demo was interrupted, and has removed its lab.")
         raise
     if not keep:
-        clear(folder)
+        clear(directory)
     if demo is None or demo.failures:
         say(f"FAILED: {'; '.join(demo.failures) if demo else 'the lab could not be created'}")
         return 1

@@ -99,7 +99,7 @@ class WebServerDemo(Demo):
         if changes:
             self.scenario.wait_online(began_s)
         result = self.scenario.measure_outage(began_s, 0.4 if changes else 1.5)
-        entries = failover_phases.read(self.scenario.lab.folder, began_s)
+        entries = failover_phases.read(self.scenario.lab.directory, began_s)
         if changes and result.phases is not None:
             say(f"            time: {result.phases.sentence()}")
         elif changes:

@@ -26,7 +26,7 @@ from typing import Final
 from quorate.cli.terminal import say
 from quorate.demo.run import SLACK_MS, Demo
 from quorate.lab import backends, outages
-from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
 from quorate.lab.probes.nfs_prober import LINE
 from quorate.lab.probes.probing import probing
@@ -145,7 +145,7 @@ class Services(Demo):
         """Build the Debian package, and install it and the services' configuration on every machine."""
         lab = self.scenario.lab
         self.say("three machines with systemd have started; building the Debian package")
-        shared = lab.folder / SHARED_FOLDER
+        shared = lab.directory / SHARED_DIRECTORY
         built = subprocess.run((SOURCE / "packaging/build", "--local"), capture_output=True, text=True, check=False)
         if built.returncode:
             raise LabError("lab_program_failed", command="packaging/build", problem=backends.error_text(built))
@@ -276,7 +276,7 @@ class Services(Demo):
     # ---------------------------------------------------------------- queries
 
     def _record(self, service: Service) -> Path:
-        return self.scenario.lab.folder / f"{service.group}.jsonl"
+        return self.scenario.lab.directory / f"{service.group}.jsonl"
 
     def _probes(self, service: Service) -> list[outages.Probe]:
         return outages.read(self._record(service))

@@ -55,20 +55,20 @@ def first_line(program: Path) -> list[str]:
 
 @dataclass(frozen=True, slots=True)
 class CodeSearch:
-    """Finds the files that a command executes, given its working directory `folder` and its PATH."""
+    """Finds the files that a command executes, given its working directory `directory` and its PATH."""
 
-    folder: Path
+    directory: Path
     search_path: str
     depth: int = 0
 
     def with_path(self, assignment: str) -> CodeSearch:
         """Return the search after an assignment such as `PATH=$PATH:/opt/bin`."""
-        folders = assignment.removeprefix("PATH=").replace("${PATH}", "$PATH")
-        return replace(self, search_path=folders.replace("$PATH", self.search_path, 1))
+        directories = assignment.removeprefix("PATH=").replace("${PATH}", "$PATH")
+        return replace(self, search_path=directories.replace("$PATH", self.search_path, 1))
 
     def of_command(self, arguments: Sequence[str]) -> Iterator[Path]:
         """Yield each file that may be executed, also if it is missing now. The first argument is a path."""
-        program, inner = self.folder / arguments[0], replace(self, depth=self.depth + 1)
+        program, inner = self.directory / arguments[0], replace(self, depth=self.depth + 1)
         yield program
         if self.depth >= MAX_DEPTH:
             return
@@ -87,7 +87,7 @@ class CodeSearch:
                 yield from search.of_shell_line(" ".join(words[at:]))
                 return
             if name == "env" and (before in {"-C", "--chdir"} or word.startswith("--chdir=")):
-                search = replace(search, folder=search.folder / word.removeprefix("--chdir="))
+                search = replace(search, directory=search.directory / word.removeprefix("--chdir="))
             elif word.startswith("PATH="):
                 search = search.with_path(word)
             elif _NO_PROGRAM.fullmatch(word) or (before and re.fullmatch(WRAPPERS.get(name, ""), before)):
@@ -100,14 +100,14 @@ class CodeSearch:
 
     def of_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
         """Follow a program that is searched in PATH."""
-        for folder in ("",) if "/" in name else self.search_path.split(":"):
-            if _EXPANDED.search(folder + name):
+        for directory in ("",) if "/" in name else self.search_path.split(":"):
+            if _EXPANDED.search(directory + name):
                 return
-            program = self.folder / folder / name
+            program = self.directory / directory / name
             if os.path.exists(program):  # noqa: PTH110 - `Path.exists` raises an error for a name that is too long
                 yield from self.of_command((str(program), *arguments))
                 return
-            if not folder.startswith("/usr/"):  # on older Debian systems, the group staff can write to /usr/local
+            if not directory.startswith("/usr/"):  # on older Debian systems, the group staff can write to /usr/local
                 yield program
 
     def of_interpreter(self, words: Sequence[str], name: str) -> Iterator[Path]:
@@ -121,8 +121,10 @@ class CodeSearch:
                 yield from self.of_shell_line(word)
             elif self.depth > 1 and _EXPANDED.search(word):
                 return
-            elif re.fullmatch(r"\S*[./]\S*", word) or (word and os.path.lexists(self.folder / word)):  # code has blanks
-                yield self.folder / word
+            elif re.fullmatch(r"\S*[./]\S*", word) or (
+                word and os.path.lexists(self.directory / word)
+            ):  # code has blanks
+                yield self.directory / word
             return
 
     def of_shell_line(self, text: str) -> Iterator[Path]:
@@ -133,8 +135,10 @@ class CodeSearch:
         with contextlib.suppress(ValueError):  # a quoted string continues on the next line
             for command in _SIMPLE_COMMAND.findall(line):
                 match shlex.split(command):
-                    case ["cd", folder]:
-                        search = replace(search, folder=search.folder / ("/" if _EXPANDED.search(folder) else folder))
+                    case ["cd", directory]:
+                        search = replace(
+                            search, directory=search.directory / ("/" if _EXPANDED.search(directory) else directory)
+                        )
                     case [word] | ["export", word] if word.startswith("PATH="):
                         search = search.with_path(word)
                     case ["." | "source", *rest] | [*rest] if "$(" not in command and "`" not in command:

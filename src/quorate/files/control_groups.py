@@ -26,7 +26,7 @@ def unified_root() -> Path:
     return beside if (beside / "cgroup.procs").exists() else ROOT
 
 
-def control_group_folder(control_group: str) -> Path:
+def cgroup_directory(control_group: str) -> Path:
     """Return the directory of a cgroup, given its path relative to the cgroup root."""
     return unified_root() / control_group.lstrip("/")
 
@@ -37,36 +37,36 @@ def control_group_of(pid: int | str = "self") -> str:
     return next((line.removeprefix("0::") for line in lines if line.startswith("0::")), "")
 
 
-def folder_of_process(pid: int) -> Path | None:
+def cgroup_directory_of(pid: int) -> Path | None:
     """Return the cgroup directory of a process, or None if there is no such process."""
     try:
-        return control_group_folder(control_group_of(pid))
+        return cgroup_directory(control_group_of(pid))
     except OSError:
         return None
 
 
-def processes_in(folder: Path) -> list[int]:
+def processes_in(directory: Path) -> list[int]:
     """Return the PIDs in a cgroup and its descendants, or [] if it does not exist."""
     found: list[int] = []
-    for below, _, _ in os.walk(folder):
+    for below, _, _ in os.walk(directory):
         with contextlib.suppress(OSError):  # the cgroup was just removed
             found += map(int, Path(below, "cgroup.procs").read_text().split())
     return found
 
 
-def freeze(folder: Path, *, frozen: bool) -> bool:
+def freeze(directory: Path, *, frozen: bool) -> bool:
     """Request a freeze or thaw of a cgroup. Return False if it does not exist. Raises OSError."""
-    return _write(folder / "cgroup.freeze", str(int(frozen)))
+    return _write(directory / "cgroup.freeze", str(int(frozen)))
 
 
-def is_frozen(folder: Path) -> bool:
+def is_frozen(directory: Path) -> bool:
     """Return True if the cgroup is fully frozen, or does not exist. Raises OSError."""
-    return "frozen 0" not in _read(folder / "cgroup.events")
+    return "frozen 0" not in _read(directory / "cgroup.events")
 
 
-def is_thawed(folder: Path) -> bool:
+def is_thawed(directory: Path) -> bool:
     """Return True if the cgroup exists, and no freeze is requested. Raises OSError."""
-    return _read(folder / "cgroup.freeze").strip() == "0"
+    return _read(directory / "cgroup.freeze").strip() == "0"
 
 
 def _read(path: Path) -> str:
@@ -90,20 +90,20 @@ def _write(path: Path, text: str) -> bool:
     return True
 
 
-def kill_processes_in(folder: Path) -> bool:
+def kill_processes_in(directory: Path) -> bool:
     """Send SIGKILL to a cgroup and its descendants. Return False if it does not exist. Raises OSError."""
-    return _write(folder / "cgroup.kill", "1")
+    return _write(directory / "cgroup.kill", "1")
 
 
-def end_control_group(folder: Path) -> bool:
+def end_control_group(directory: Path) -> bool:
     """Kill a cgroup's processes, and try to remove it. Repeat until it returns True. Raises OSError.
 
     Only an empty cgroup can be removed, and nothing can join it afterwards. So True proves that all processes have
     exited.
     """
-    if not kill_processes_in(folder):
+    if not kill_processes_in(directory):
         return True
     with contextlib.suppress(OSError):  # processes are still exiting
-        for procs in sorted(folder.rglob("cgroup.procs"), key=lambda path: len(path.parts), reverse=True):
+        for procs in sorted(directory.rglob("cgroup.procs"), key=lambda path: len(path.parts), reverse=True):
             procs.parent.rmdir()
-    return not folder.exists()
+    return not directory.exists()

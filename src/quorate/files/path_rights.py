@@ -43,26 +43,26 @@ def change_problem(path: str) -> str:
     return _problem(path, with_content=True)
 
 
-def command_problem(arguments: Sequence[str], working_folder: str = "/", search_path: str = "") -> str:
+def command_problem(arguments: Sequence[str], working_directory: str = "/", search_path: str = "") -> str:
     """Describe who besides root can change the code that a command runs, or return "".
 
     The first argument is the program's path. `files.command_code` defines what counts as code. `search_path` is the
     command's PATH, if it differs from the system's.
     """
-    code = CodeSearch(Path(working_folder), search_path or _USUAL_PATH).of_command(arguments)
+    code = CodeSearch(Path(working_directory), search_path or _USUAL_PATH).of_command(arguments)
     return next(filter(None, (change_problem(str(path)) for path in code)), "")
 
 
-def named_file_problem(arguments: Sequence[str], environment: Iterable[str], working_folder: str = "/") -> str:
+def named_file_problem(arguments: Sequence[str], environment: Iterable[str], working_directory: str = "/") -> str:
     """Describe who besides root can change an existing path that a command mentions, or return "".
 
     Programs have their own syntax for files to load, so every word counts: in the arguments, the shebang line, and the
     values of `environment` (NAME=value). This warrants only a warning, because the program may just write to the file.
     """
-    folder = Path(working_folder)
-    texts = (*arguments[1:], *first_line(folder / arguments[0]), *(one.partition("=")[2] for one in environment))
+    directory = Path(working_directory)
+    texts = (*arguments[1:], *first_line(directory / arguments[0]), *(one.partition("=")[2] for one in environment))
     for word in (word for text in texts for word in (text, *_BETWEEN_PATHS.split(text))):
-        path = str(folder / word)
+        path = str(directory / word)
         # Unlike those of `Path`, these functions raise no error for a word that is too long for a name.
         is_named = os.path.isfile(path) or ("/" in word and os.path.isdir(path))  # noqa: PTH112, PTH113
         if is_named and (problem := change_problem(path)):
@@ -75,7 +75,7 @@ def _problem(path: str, *, with_content: bool) -> str:
         return ""
     try:
         with locate_file(path, only_guarded=True) as location:
-            writers = other_writers(location.folder, location.name) if with_content else ""
+            writers = other_writers(location.directory, location.name) if with_content else ""
             return writers and f"{writers} can change {location.path}"
     except UnsafePath as problem:
         return str(problem)

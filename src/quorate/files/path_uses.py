@@ -85,13 +85,13 @@ def _problems(
 
 def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) -> str:
     """Return why root will not start a command, or else why it could run another user's code."""
-    folder, environment = str(values.get("working_folder") or "/"), values.get("environment")
+    directory, environment = str(values.get("working_folder") or "/"), values.get("environment")
     variables = list(map(str, environment)) if isinstance(environment, list) else []
     search_path = next((one.removeprefix("PATH=") for one in variables if one.startswith("PATH=")), "")
     arguments = (shutil.which(command[0]) or command[0], *command[1:])
-    if problem := command_problem(arguments, folder, search_path):
+    if problem := command_problem(arguments, directory, search_path):
         return f"{problem}, so root will not start the program; {RUN_REMEDY}"
-    problem = named_file_problem(arguments, variables, folder)
+    problem = named_file_problem(arguments, variables, directory)
     return problem and f"{problem}, and can become root if the program takes code or settings from there; {RUN_REMEDY}"
 
 

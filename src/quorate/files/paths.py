@@ -24,7 +24,7 @@ from typing import Final
 
 MAX_LINKS: Final = 40
 """Maximum number of symlinks followed in one path, as in the kernel."""
-_FOLDER: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+_DIRECTORY: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _OWN_CODE: Final = os.stat(__file__)  # noqa: PTH116 - see above
 _KINDS: Final = {
     stat.S_IFIFO: "a pipe",
@@ -42,9 +42,9 @@ class UnsafePath(OSError):
 
 @dataclass(frozen=True, slots=True)
 class FileLocation:
-    """A resolved path: the entry `name` in the directory with the descriptor `folder`."""
+    """A resolved path: the entry `name` in the directory with the descriptor `directory`."""
 
-    folder: int
+    directory: int
     name: str
     guarded: bool
     """True if only root can replace the file with this name."""
@@ -52,7 +52,7 @@ class FileLocation:
     @property
     def path(self) -> str:
         """Return the current canonical path, as the kernel shows it. Raises OSError."""
-        return f"{os.readlink(f'/proc/self/fd/{self.folder}').rstrip('/')}/{self.name}"  # noqa: PTH115 - see above
+        return f"{os.readlink(f'/proc/self/fd/{self.directory}').rstrip('/')}/{self.name}"  # noqa: PTH115 - see above
 
 
 @contextlib.contextmanager
@@ -68,14 +68,14 @@ def locate_file(
     try:
         yield walk.resolve(follow=follow, make_folders=make_folders)
     finally:
-        os.close(walk.folder)
+        os.close(walk.directory)
 
 
-def open_regular(folder: int, name: str, flags: int, mode: int = 0o600) -> int:
+def open_regular(directory: int, name: str, flags: int, mode: int = 0o600) -> int:
     """Open a regular file in a directory, without following symlinks or blocking. Raises OSError, UnsafePath."""
     with contextlib.suppress(FileNotFoundError):  # checked before opening, because opening a device may have effects
-        _require_regular(os.stat(name, dir_fd=folder, follow_symlinks=False), name)
-    descriptor = os.open(name, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, mode, dir_fd=folder)
+        _require_regular(os.stat(name, dir_fd=directory, follow_symlinks=False), name)
+    descriptor = os.open(name, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, mode, dir_fd=directory)
     try:
         _require_regular(os.fstat(descriptor), name)
     except UnsafePath:
@@ -84,18 +84,18 @@ def open_regular(folder: int, name: str, flags: int, mode: int = 0o600) -> int:
     return descriptor
 
 
-def write_file(folder: int, name: str, data: bytes, mode: int = 0o600, *, lasting: bool = True) -> None:
+def write_file(directory: int, name: str, data: bytes, mode: int = 0o600, *, lasting: bool = True) -> None:
     """Atomically write `data` to the file `name` in an open directory. Raises OSError and UnsafePath.
 
     A symlink is replaced, not followed. Without `lasting`, fsync is skipped: faster, but a power loss can lose the
     file.
     """
     with contextlib.suppress(FileNotFoundError):
-        status = os.stat(name, dir_fd=folder, follow_symlinks=False)
+        status = os.stat(name, dir_fd=directory, follow_symlinks=False)
         if not stat.S_ISLNK(status.st_mode):
             _require_regular(status, name)
     partial = f".{name}.{os.urandom(4).hex()}.partial"
-    descriptor = os.open(partial, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode, dir_fd=folder)
+    descriptor = os.open(partial, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode, dir_fd=directory)
     try:
         with os.fdopen(descriptor, "w+b") as file:
             file.write(data)
@@ -105,24 +105,24 @@ def write_file(folder: int, name: str, data: bytes, mode: int = 0o600, *, lastin
             file.seek(0)
             if file.read() != data:
                 raise OSError(0, "the file does not have the content that was written")
-        os.replace(partial, name, src_dir_fd=folder, dst_dir_fd=folder)
+        os.replace(partial, name, src_dir_fd=directory, dst_dir_fd=directory)
     finally:
         with contextlib.suppress(OSError):
-            os.unlink(partial, dir_fd=folder)
+            os.unlink(partial, dir_fd=directory)
     if lasting:
-        flush_folder(folder=folder)
+        fsync_directory(directory=directory)
 
 
-def flush_folder(path: str | os.PathLike[str] = ".", *, folder: int | None = None) -> None:
-    """Fsync a directory. A relative path is resolved from the descriptor `folder`. Raises OSError."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC, dir_fd=folder)
+def fsync_directory(path: str | os.PathLike[str] = ".", *, directory: int | None = None) -> None:
+    """Fsync a directory. A relative path is resolved from the descriptor `directory`. Raises OSError."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC, dir_fd=directory)
     try:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
 
 
-def flush_shared_folder(path: Path) -> None:
+def try_fsync_directory(path: Path) -> None:
     """Fsync a directory and ignore a failure, because some network file systems do not support it."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
@@ -137,13 +137,13 @@ def make_folder(path: Path, mode: int = 0o755) -> None:
     if not path.is_dir():
         make_folder(path.parent)
         path.mkdir(mode, exist_ok=True)
-        flush_folder(path.parent)
+        fsync_directory(path.parent)
 
 
 def read_start(path: str, limit_bytes: int) -> bytes:
     """Return the first `limit_bytes` of a regular file. Raises OSError, UnsafePath."""
     with locate_file(path) as location:
-        descriptor = open_regular(location.folder, location.name, os.O_RDONLY)
+        descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
     with os.fdopen(descriptor, "rb") as file:
         return file.read(limit_bytes)
 
@@ -151,15 +151,15 @@ def read_start(path: str, limit_bytes: int) -> bytes:
 def read_end(path: str, limit_bytes: int) -> bytes:
     """Return the last `limit_bytes` of a regular file. Raises OSError, UnsafePath."""
     with locate_file(path) as location:
-        descriptor = open_regular(location.folder, location.name, os.O_RDONLY)
+        descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
     with os.fdopen(descriptor, "rb") as file:
         file.seek(max(0, os.fstat(descriptor).st_size - limit_bytes))
         return file.read(limit_bytes)
 
 
-def other_writers(folder: int, name: str = ".") -> str:
+def other_writers(directory: int, name: str = ".") -> str:
     """Describe who besides root can write to an open directory or an entry in it, or return "". Raises OSError."""
-    status = os.stat(name, dir_fd=folder, follow_symlinks=False)
+    status = os.stat(name, dir_fd=directory, follow_symlinks=False)
     if not _is_trusted(status.st_uid):
         return f"user {_name(status.st_uid)}"
     if status.st_mode & stat.S_IWOTH:
@@ -167,7 +167,7 @@ def other_writers(folder: int, name: str = ".") -> str:
     if not status.st_mode & stat.S_IWGRP:
         return ""
     with contextlib.suppress(OSError):  # with an ACL, the group bits are its mask
-        os.getxattr(f"/proc/self/fd/{folder}/{name}", "system.posix_acl_access")
+        os.getxattr(f"/proc/self/fd/{directory}/{name}", "system.posix_acl_access")
         return "the users in an access list"
     is_own = status.st_gid == _OWN_CODE.st_gid and _OWN_CODE.st_mode & stat.S_IWGRP
     return "" if is_own or status.st_gid in {0, os.getegid()} else f"the members of group {status.st_gid}"
@@ -191,7 +191,7 @@ class _Walk:
         """The unresolved components, in reverse order."""
         self._guarded = True
         self._links = 0
-        self.folder = os.open("/", _FOLDER)
+        self.directory = os.open("/", _DIRECTORY)
 
     def resolve(self, *, follow: bool, make_folders: bool) -> FileLocation:
         while self._remaining:
@@ -202,30 +202,32 @@ class _Walk:
             status = self._stat_entry(name)
             guarded = self._guarded and self._is_guarded(status)
             if self._only_guarded and not guarded:
-                folder = os.readlink(f"/proc/self/fd/{self.folder}")  # noqa: PTH115 - see above
-                raise UnsafePath(f"{other_writers(self.folder) or 'another user'} can change the directory {folder}")
+                directory = os.readlink(f"/proc/self/fd/{self.directory}")  # noqa: PTH115 - see above
+                raise UnsafePath(
+                    f"{other_writers(self.directory) or 'another user'} can change the directory {directory}"
+                )
             if status is not None and stat.S_ISLNK(status.st_mode) and (self._remaining or follow):
                 self._follow_link(name, status, guarded=guarded)
             elif not self._remaining:
-                return FileLocation(self.folder, name, guarded)
+                return FileLocation(self.directory, name, guarded)
             else:
                 if status is None and make_folders:
                     with contextlib.suppress(FileExistsError):
-                        os.mkdir(name, 0o755, dir_fd=self.folder)
+                        os.mkdir(name, 0o755, dir_fd=self.directory)
                 self._guarded = guarded
                 self._enter(name)
         raise UnsafePath(f"{self._path} is not the path of a file")
 
     def _stat_entry(self, name: str) -> os.stat_result | None:
         try:
-            return os.stat(name, dir_fd=self.folder, follow_symlinks=False)
+            return os.stat(name, dir_fd=self.directory, follow_symlinks=False)
         except FileNotFoundError:
             return None
 
     def _enter(self, name: str) -> None:
-        below = os.open(name, _FOLDER, dir_fd=self.folder)
-        os.close(self.folder)
-        self.folder = below
+        below = os.open(name, _DIRECTORY, dir_fd=self.directory)
+        os.close(self.directory)
+        self.directory = below
 
     def _follow_link(self, name: str, status: os.stat_result, *, guarded: bool) -> None:
         self._links += 1
@@ -237,21 +239,21 @@ class _Walk:
             )
         if self._links > MAX_LINKS:
             raise UnsafePath(f"{self._path}: too many symbolic links")
-        target = os.readlink(name, dir_fd=self.folder)
+        target = os.readlink(name, dir_fd=self.directory)
         self._remaining += _parts(target)
         if target.startswith("/"):
-            os.close(self.folder)
-            self.folder = os.open("/", _FOLDER)
+            os.close(self.directory)
+            self.directory = os.open("/", _DIRECTORY)
 
     def _is_guarded(self, entry: os.stat_result | None) -> bool:
         """Return True if only root can replace an entry of the current directory."""
-        folder = os.fstat(self.folder)
-        if not _is_trusted(folder.st_uid):
+        directory = os.fstat(self.directory)
+        if not _is_trusted(directory.st_uid):
             return False
-        if not other_writers(self.folder):
+        if not other_writers(self.directory):
             return True
         # In a sticky directory like /tmp, anybody can create files, but only a file's owner can replace it.
-        return bool(folder.st_mode & stat.S_ISVTX) and entry is not None and _is_trusted(entry.st_uid)
+        return bool(directory.st_mode & stat.S_ISVTX) and entry is not None and _is_trusted(entry.st_uid)
 
 
 def _parts(path: str) -> list[str]:

@@ -14,10 +14,10 @@ def mark_path(marks: Path, resource_id: str) -> Path:
     return marks / f"{resource_id}.started"
 
 
-def noted_resources(folder: Path) -> list[str]:
+def noted_resources(directory: Path) -> list[str]:
     """Return the IDs of the resources with a start note, the most recently started first."""
     found: dict[str, int] = {}
-    for path in folder.glob(f"*{SUFFIX}"):
+    for path in directory.glob(f"*{SUFFIX}"):
         with contextlib.suppress(OSError):
             found[path.name.removesuffix(SUFFIX)] = path.stat().st_mtime_ns
     return sorted(found, key=found.__getitem__, reverse=True)

@@ -19,7 +19,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.files.control_groups import control_group_folder, kill_processes_in
+from quorate.files.control_groups import cgroup_directory, kill_processes_in
 from quorate.files.paths import locate_file, make_folder, write_file
 from quorate.runtime.process_setup import tool_environment
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -100,11 +100,11 @@ def _write(path: Path, text: str) -> bool:
     if path.exists() and path.read_text() == text:
         return False
     make_folder(path.parent)
-    folder = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
+    directory = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        write_file(folder, path.name, text.encode(), 0o644)  # fsync: an empty file would not block the unit
+        write_file(directory, path.name, text.encode(), 0o644)  # fsync: an empty file would not block the unit
     finally:
-        os.close(folder)
+        os.close(directory)
     return True
 
 
@@ -127,7 +127,7 @@ def write_stop_list(unit: str, members: Iterable[str]) -> None:
     STOP_LISTS.mkdir(mode=0o755, parents=True, exist_ok=True)
     # The sentinel locks this file while it stops the unit. A user who could read it could take that lock first.
     with locate_file(str(stop_list_path(unit))) as location:
-        write_file(location.folder, location.name, " ".join(members).encode(), 0o600, lasting=False)
+        write_file(location.directory, location.name, " ".join(members).encode(), 0o600, lasting=False)
 
 
 def permission_path(unit: str) -> Path:
@@ -153,8 +153,8 @@ def end_unit(unit: str, control_group: str) -> int:
     because systemd can run more commands afterwards (ExecStopPost=).
     """
     forbid_start(unit)
-    folder = control_group_folder(control_group)
-    if not kill_processes_in(folder):
+    directory = cgroup_directory(control_group)
+    if not kill_processes_in(directory):
         return -1
-    arguments = shell_command(_KILL_UNTIL_REMOVED, str(folder))
+    arguments = shell_command(_KILL_UNTIL_REMOVED, str(directory))
     return os.pidfd_open(os.posix_spawn("/bin/sh", arguments, {"PATH": os.defpath}))  # noqa: TID251 - for the sentinel

@@ -82,11 +82,11 @@ def _check(result: int) -> None:
 @contextlib.contextmanager
 def _place_of(mount: Mount) -> Iterator[bytes]:
     """Yield a path to the mount point that is pinned to its parent's descriptor. Raises OSError."""
-    folder = os.open(mount.point.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+    directory = os.open(mount.point.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        opened = Path(f"/proc/self/fd/{folder}")
+        opened = Path(f"/proc/self/fd/{directory}")
         if opened.readlink() != mount.point.parent:
             raise OSError(errno.ESTALE, f"{mount.point.parent} was renamed")
         yield os.fsencode(opened / mount.point.name)
     finally:
-        os.close(folder)
+        os.close(directory)

@@ -31,9 +31,9 @@ def find_root() -> Path | None:
 def processes(group: Path) -> list[int]:
     """Return the PIDs of all processes in a cgroup and its descendants."""
     found: list[int] = []
-    for folder, _, _ in os.walk(group):
+    for directory, _, _ in os.walk(group):
         with contextlib.suppress(OSError):  # the cgroup may disappear concurrently
-            found += [int(line) for line in (Path(folder) / "cgroup.procs").read_text().split()]
+            found += [int(line) for line in (Path(directory) / "cgroup.procs").read_text().split()]
     return found
 
 
@@ -72,8 +72,8 @@ def remove(group: Path) -> bool:
         if not kill(group):
             return False
         with contextlib.suppress(OSError):
-            for folder, _, _ in os.walk(group, topdown=False):
-                os.rmdir(folder)  # noqa: PTH106 - os.walk gives strings
+            for directory, _, _ in os.walk(group, topdown=False):
+                os.rmdir(directory)  # noqa: PTH106 - os.walk gives strings
     return not group.exists()
 
 

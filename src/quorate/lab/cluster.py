@@ -29,7 +29,7 @@ from quorate.lab.plan import (
     BLOCK_ENVIRONMENT,
     LEDGER_FILE,
     LOOPBACK_BLOCK,
-    SHARED_FOLDER,
+    SHARED_DIRECTORY,
     SHARED_POINT,
     SWITCH,
     Hardware,
@@ -37,7 +37,7 @@ from quorate.lab.plan import (
     Machine,
     Network,
     Plan,
-    default_folder,
+    default_directory,
     parse_networks,
 )
 from quorate.lab.virtual_machines import VirtualMachines
@@ -62,14 +62,14 @@ class MachineStatus:
 class Lab:
     """An existing lab: injects faults, and starts and stops machines."""
 
-    def __init__(self, plan: Plan, folder: Path) -> None:
+    def __init__(self, plan: Plan, directory: Path) -> None:
         self.plan = plan
-        self.folder = folder
+        self.directory = directory
         self.backend: Backend
         if plan.hardware:
-            self.backend = VirtualMachines(plan, plan.hardware, folder)
+            self.backend = VirtualMachines(plan, plan.hardware, directory)
         else:
-            self.backend = Namespaces(plan, folder) if plan.namespaces else Loopback(folder)
+            self.backend = Namespaces(plan, directory) if plan.namespaces else Loopback(directory)
 
     @property
     def virtual(self) -> VirtualMachines:
@@ -81,15 +81,15 @@ class Lab:
     @property
     def has_weak_isolation(self) -> bool:
         """True if this lab's nodes run programs without PID namespaces."""
-        return any((self.folder / machine.name / MARKER).exists() for machine in self.plan.node_machines)
+        return any((self.directory / machine.name / MARKER).exists() for machine in self.plan.node_machines)
 
     @staticmethod
     def find(name: str) -> Lab:
         """Return the lab with this name. Raise LabError if there is no such lab."""
-        folder = default_folder(name)
-        if folder.exists():
-            _require_own(folder)
-        return Lab(Plan.read(folder), folder)
+        directory = default_directory(name)
+        if directory.exists():
+            _require_own(directory)
+        return Lab(Plan.read(directory), directory)
 
     @staticmethod
     def make(
@@ -104,41 +104,41 @@ class Lab:
         hardware: Hardware | None = None,
     ) -> Lab:
         """Create a lab whose machines have power and networks, but no cluster yet. Remove it again on failure."""
-        folder = default_folder(name)
+        directory = default_directory(name)
         block = os.environ.get(BLOCK_ENVIRONMENT, LOOPBACK_BLOCK)
         systemd = systemd or hardware is not None
         plan = Plan(name, nodes, profile, secrets.token_hex(4), namespaces, quorum, block, systemd, console, hardware)
         try:
-            folder.mkdir(parents=True, mode=0o755)
+            directory.mkdir(parents=True, mode=0o755)
         except FileExistsError:
-            if (folder / LEDGER_FILE).exists():
-                raise LabError("lab_exists", folder=folder, lab=name) from None
-            raise LabError("lab_folder_in_use", folder=folder) from None
+            if (directory / LEDGER_FILE).exists():
+                raise LabError("lab_exists", folder=directory, lab=name) from None
+            raise LabError("lab_folder_in_use", folder=directory) from None
         try:
-            _require_own(folder)
+            _require_own(directory)
         except LabError:
-            folder.rmdir()
+            directory.rmdir()
             raise
         try:
-            (folder / LEDGER_FILE).touch()
-            (folder / SHARED_FOLDER).mkdir()
+            (directory / LEDGER_FILE).touch()
+            (directory / SHARED_DIRECTORY).mkdir()
             if hardware:
-                plan = replace(plan, hardware=qemu.prepare(folder, hardware))
-            plan.write(folder)
-            lab = Lab(plan, folder)
+                plan = replace(plan, hardware=qemu.prepare(directory, hardware))
+            plan.write(directory)
+            lab = Lab(plan, directory)
             with lab.alone():
                 for machine in plan.machines:
                     lab.backend.power_on(machine)
             for machine in plan.node_machines if hardware else ():
                 lab.virtual.wait_for_boot(machine)
         except BaseException:
-            clear(folder)
+            clear(directory)
             raise
         return lab
 
     def recipe(self, say: Say, program: tuple[str, ...] = ("quorate",)) -> Recipe:
         """Return the object that bootstraps a cluster in this lab."""
-        return Recipe(self.plan, self.backend, self.folder, say, program)
+        return Recipe(self.plan, self.backend, self.directory, say, program)
 
     def machine(self, name_or_number: str | int) -> Machine:
         """Return the machine for a name or number such as `2`, `node2` or `client`."""
@@ -168,7 +168,7 @@ class Lab:
             self.virtual.wait_for_boot(machine)
         if self.plan.systemd:
             return began_s  # systemd starts the node
-        if program is not None and machine.number and (self.folder / machine.name / RUN_LOG).exists():
+        if program is not None and machine.number and (self.directory / machine.name / RUN_LOG).exists():
             self.recipe(lambda _: None, program).run(machine)
         return began_s
 
@@ -179,7 +179,7 @@ class Lab:
             raise LabError("lab_without_namespaces", missing="storage to take away")
         if self.plan.hardware:
             raise LabError("lab_without_shared_folder")
-        shared = str(self.folder / SHARED_FOLDER)
+        shared = str(self.directory / SHARED_DIRECTORY)
         words = ("mount", "--bind", shared, SHARED_POINT) if present else ("umount", "-l", SHARED_POINT)
         with self.alone():
             began_s = boot_time_s()
@@ -274,7 +274,7 @@ class Lab:
     @contextlib.contextmanager
     def alone(self) -> Iterator[None]:
         """Hold the lab's lock, so that no other command changes the lab."""
-        with _locked(self.folder):
+        with _locked(self.directory):
             yield
 
     def _status(self, machine: Machine) -> MachineStatus:
@@ -310,64 +310,64 @@ def _both_on(network: Network, one: Machine, other: Machine) -> bool:
     return network in one.networks and network in other.networks
 
 
-def clear(folder: Path) -> bool:
+def clear(directory: Path) -> bool:
     """Remove the lab in a directory, even a partially created one. Return False if there is no directory.
 
     Raise LabError if part of the lab cannot be removed.
     """
-    if not folder.exists():
+    if not directory.exists():
         return False
-    _require_own(folder)
-    if any(folder.iterdir()) and not (folder / LEDGER_FILE).exists():
-        raise LabError("folder_is_no_lab", folder=folder, file=LEDGER_FILE)
-    with _locked(folder):
-        left = Ledger(folder / LEDGER_FILE).undo()
-        for machine in _loopback_machines(folder):
+    _require_own(directory)
+    if any(directory.iterdir()) and not (directory / LEDGER_FILE).exists():
+        raise LabError("folder_is_no_lab", folder=directory, file=LEDGER_FILE)
+    with _locked(directory):
+        left = Ledger(directory / LEDGER_FILE).undo()
+        for machine in _loopback_machines(directory):
             try:
-                Loopback(folder).power_off(machine)
+                Loopback(directory).power_off(machine)
             except LabError as problem:
                 left.append(problem.problem.what)
         if left:
-            raise LabError("lab_not_deleted", folder=folder, problems="; ".join(left))
+            raise LabError("lab_not_deleted", folder=directory, problems="; ".join(left))
         # Delete the ledger last: while it exists, a retry knows that this directory belongs to a lab.
-        for entry in sorted(folder.iterdir(), key=lambda path: path.name == LEDGER_FILE):
+        for entry in sorted(directory.iterdir(), key=lambda path: path.name == LEDGER_FILE):
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
-        folder.rmdir()
+        directory.rmdir()
     with contextlib.suppress(OSError):
-        if folder.parent.name.startswith("quorate-lab"):
-            folder.parent.rmdir()  # only if it is empty
+        if directory.parent.name.startswith("quorate-lab"):
+            directory.parent.rmdir()  # only if it is empty
     return True
 
 
-def _require_own(folder: Path) -> None:
+def _require_own(directory: Path) -> None:
     """Raise LabError if another user owns the lab's directory or could replace it.
 
     Root enters the namespaces of the processes listed there, so another user could run programs as root.
     """
     try:
-        with locate_file(str(folder), follow=False) as location:
-            owner = os.stat(location.name, dir_fd=location.folder, follow_symlinks=False).st_uid
+        with locate_file(str(directory), follow=False) as location:
+            owner = os.stat(location.name, dir_fd=location.directory, follow_symlinks=False).st_uid
             safe = location.guarded and owner == os.geteuid()
     except UnsafePath:
         safe = False
     if not safe:
-        raise LabError("lab_of_other_user", folder=folder)
+        raise LabError("lab_of_other_user", folder=directory)
 
 
-def _loopback_machines(folder: Path) -> tuple[Machine, ...]:
+def _loopback_machines(directory: Path) -> tuple[Machine, ...]:
     try:
-        plan = Plan.read(folder)
+        plan = Plan.read(directory)
     except LabError:  # no plan was written, so no machine can run
         return ()
     return () if plan.namespaces else plan.machines
 
 
 @contextlib.contextmanager
-def _locked(folder: Path) -> Iterator[None]:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_CLOEXEC)
+def _locked(directory: Path) -> Iterator[None]:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
     try:
         if not lock_in_time(descriptor, LOCK_LIMIT_S):
-            raise LabError("lab_busy", folder=folder, limit_s=f"{LOCK_LIMIT_S:.0f}")
+            raise LabError("lab_busy", folder=directory, limit_s=f"{LOCK_LIMIT_S:.0f}")
         yield
     finally:
         os.close(descriptor)

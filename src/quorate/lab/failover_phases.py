@@ -21,11 +21,11 @@ class Entry:
     fields: dict[str, object]
 
 
-def read(folder: Path, since_s: float = 0.0) -> list[Entry]:
+def read(directory: Path, since_s: float = 0.0) -> list[Entry]:
     """Return the log entries of all nodes since the boot time `since_s`, in chronological order."""
     found: list[Entry] = []
-    for path in (*folder.glob("node*/log/service.log"), *folder.glob("node*/root/var/log/quorate/service.log")):
-        machine = path.relative_to(folder).parts[0]
+    for path in (*directory.glob("node*/log/service.log"), *directory.glob("node*/root/var/log/quorate/service.log")):
+        machine = path.relative_to(directory).parts[0]
         for line in path.read_text(errors="replace").splitlines():
             try:
                 fields = json.loads(line)

@@ -26,7 +26,7 @@ from typing import Final, NoReturn
 from quorate.adapters.process import kernel
 from quorate.lab import machine_disk, systemd_machine
 from quorate.lab.ledger import Ledger, Process
-from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT
 
 CLONE_NEWUTS: Final = 0x0400_0000
 CLONE_NEWIPC: Final = 0x0800_0000
@@ -38,12 +38,12 @@ READY: Final = "ready"
 NETWORKS_CONNECTED: Final = signal.SIGUSR1
 """The signal that lets a machine with systemd boot. A real machine also has its network cards at boot."""
 
-LOG_FOLDER: Final = "log"
+LOG_DIRECTORY: Final = "log"
 """The name of /var/log/quorate in the machine's directory. It is not on the disk, so it keeps the last lines before
 a power loss, and is readable while the machine is off."""
 
 
-def main(machine: str, folder: Path, ledger: Ledger, options: Sequence[str]) -> None:
+def main(machine: str, directory: Path, ledger: Ledger, options: Sequence[str]) -> None:
     """Create a machine's namespaces, fork its init process, and record that process in the ledger."""
     kernel.unshare(ALL | CLONE_NEWCGROUP if options else ALL)
     parent_done, release_child = os.pipe()
@@ -53,21 +53,21 @@ def main(machine: str, folder: Path, ledger: Ledger, options: Sequence[str]) -> 
         if os.read(parent_done, 1) == b"":
             os._exit(1)  # the parent exited before it recorded this process in the ledger
         os.close(parent_done)
-        _run_first_process(machine, folder, options)
+        _run_first_process(machine, directory, options)
     ledger.record_process(machine, Process.of(child))
     os.write(release_child, b"g")
 
 
-def _run_first_process(machine: str, folder: Path, options: Sequence[str]) -> NoReturn:
+def _run_first_process(machine: str, directory: Path, options: Sequence[str]) -> NoReturn:
     code = 1
     try:
         if options:
-            _boot_systemd(machine, folder, options[1:])
+            _boot_systemd(machine, directory, options[1:])
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, signal.SIG_IGN)
         socket.sethostname(machine)
-        _mount_all(folder)
+        _mount_all(directory)
         print(READY, flush=True)
         _close_outputs()
         while True:
@@ -79,12 +79,12 @@ def _run_first_process(machine: str, folder: Path, options: Sequence[str]) -> No
         os._exit(code)
 
 
-def _boot_systemd(machine: str, folder: Path, options: Sequence[str]) -> NoReturn:
+def _boot_systemd(machine: str, directory: Path, options: Sequence[str]) -> NoReturn:
     signal.pthread_sigmask(signal.SIG_BLOCK, {NETWORKS_CONNECTED})
     socket.sethostname(machine)
     _mount("--make-rprivate", "/")
     _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")
-    root = systemd_machine.make_root(machine, folder)
+    root = systemd_machine.make_root(machine, directory)
     print(READY, flush=True)
     _close_outputs()
     signal.sigwait({NETWORKS_CONNECTED})
@@ -98,14 +98,14 @@ def _close_outputs() -> None:
         os.dup2(nothing, descriptor)
 
 
-def _mount_all(folder: Path) -> None:
+def _mount_all(directory: Path) -> None:
     _mount("--make-rprivate", "/")  # later mounts must not propagate to the host
     _mount("--make-rshared", "/")  # systemd also does this first on every machine
     _mount("-t", "proc", "proc", "/proc")
     _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")
-    machine_disk.mount(folder)
+    machine_disk.mount(directory)
     disk = machine_disk.POINT
-    for below, own in {"/etc": disk / "etc", "/var/lib": disk / "state", "/var/log": folder / LOG_FOLDER}.items():
+    for below, own in {"/etc": disk / "etc", "/var/lib": disk / "state", "/var/log": directory / LOG_DIRECTORY}.items():
         upper, work = Path(f"/run/lab/{own.name}/upper"), Path(f"/run/lab/{own.name}/work")
         for made in (upper, work, own):
             made.mkdir(parents=True, exist_ok=True)
@@ -116,7 +116,7 @@ def _mount_all(folder: Path) -> None:
     Path("/run/quorate").mkdir()
     shared = Path(SHARED_POINT)
     shared.mkdir(parents=True)
-    _mount("--bind", str(folder.parent / SHARED_FOLDER), str(shared))
+    _mount("--bind", str(directory.parent / SHARED_DIRECTORY), str(shared))
 
 
 def _mount(*words: str) -> None:

@@ -44,15 +44,15 @@ def notices() -> list[str]:
 class Loopback(SharedKernel):
     """Runs a lab's nodes in directories, without namespaces."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
 
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
         """Create the node's directory and its power-on marker file. The node never starts by itself."""
         del bare
-        (self._folder / machine.name / "root").mkdir(parents=True, exist_ok=True)
+        (self._directory / machine.name / "root").mkdir(parents=True, exist_ok=True)
         if not can_isolate_programs():
-            (self._folder / machine.name / MARKER).touch()
+            (self._directory / machine.name / MARKER).touch()
         self._mark(machine).touch()
 
     def power_off(self, machine: Machine) -> None:
@@ -67,7 +67,7 @@ class Loopback(SharedKernel):
                 raise LabError("machine_not_killed", machine=machine.name, processes=", ".join(map(str, found)))
             kill(found)
         # Delete the node's /run, as a reboot would.
-        shutil.rmtree(self._folder / machine.name / "root/run", ignore_errors=True)
+        shutil.rmtree(self._directory / machine.name / "root/run", ignore_errors=True)
 
     def is_on(self, machine: Machine) -> bool:
         """Return True if the node is powered on."""
@@ -99,13 +99,13 @@ class Loopback(SharedKernel):
 
     def environment(self, machine: Machine) -> dict[str, str]:
         """Return the environment with the node's root directory, and a marker that identifies its processes."""
-        folder = self._folder / machine.name
-        return {**base_environment(), "QUORATE_ROOT": str(folder / "root"), MACHINE_ENVIRONMENT: str(folder)}
+        directory = self._directory / machine.name
+        return {**base_environment(), "QUORATE_ROOT": str(directory / "root"), MACHINE_ENVIRONMENT: str(directory)}
 
     @override
     def processes(self, machine: Machine) -> list[int]:
         """Return the PIDs of all processes that have, or may have, the node's marker in their environment."""
-        mark = f"{MACHINE_ENVIRONMENT}={self._folder / machine.name}".encode()
+        mark = f"{MACHINE_ENVIRONMENT}={self._directory / machine.name}".encode()
         found, unreadable = list[int](), set[int]()
         for entry in os.listdir("/proc"):  # noqa: PTH208 - a Path per process is slow
             try:
@@ -140,4 +140,4 @@ class Loopback(SharedKernel):
         return []
 
     def _mark(self, machine: Machine) -> Path:
-        return self._folder / machine.name / _ON
+        return self._directory / machine.name / _ON

@@ -30,12 +30,12 @@ OPTIONS: Final = (
 RELEASE_LIMIT_S: Final = 10.0
 
 
-def mount(folder: Path) -> None:
+def mount(directory: Path) -> None:
     """Mount the disk of the machine in this directory on `POINT`, creating it if necessary. Raises OSError.
 
     Call this in the machine's mount namespace, where /run is already empty.
     """
-    file = folder / FILE
+    file = directory / FILE
     if not file.exists():
         _make(file)
     # `mount` would reuse the previous device, whose file system is shut down.
@@ -54,7 +54,7 @@ def sync() -> None:
 
 
 @contextlib.contextmanager
-def losing_power(folder: Path, first_process: int) -> Iterator[None]:
+def losing_power(directory: Path, first_process: int) -> Iterator[None]:
     """Drop the machine's unsynced data after the `with` block has killed its processes. Raises OSError.
 
     When the machine dies, its file systems would be unmounted, which flushes them. So they are held open until the disk
@@ -64,10 +64,10 @@ def losing_power(folder: Path, first_process: int) -> Iterator[None]:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself
             held.callback(os.close, os.open(f"/proc/{first_process}/root", os.O_PATH | os.O_CLOEXEC))
         disks = []
-        for device in _devices(folder / FILE):
+        for device in _devices(directory / FILE):
             # While the device is open, no other lab can get it.
             held.callback(os.close, os.open(device, os.O_RDONLY | os.O_CLOEXEC))
-            if device in _devices(folder / FILE):
+            if device in _devices(directory / FILE):
                 disks.append(held.enter_context(opened(device)))
         yield
         for disk in disks:

@@ -36,17 +36,17 @@ BOOT_LIMIT_S: Final = 120.0
 class Namespaces(SharedKernel):
     """Runs a lab's machines in namespaces."""
 
-    def __init__(self, plan: Plan, folder: Path) -> None:
+    def __init__(self, plan: Plan, directory: Path) -> None:
         root = cgroup.find_root()
         if root is None:
             raise LabError("control_groups_missing")
-        if any(folder.is_relative_to(hidden) for hidden in HIDDEN):
-            raise LabError("lab_folder_hidden", folder=folder, hidden=", ".join(HIDDEN))
-        self._folder = folder
+        if any(directory.is_relative_to(hidden) for hidden in HIDDEN):
+            raise LabError("lab_folder_hidden", folder=directory, hidden=", ".join(HIDDEN))
+        self._directory = directory
         self._systemd = plan.systemd
         self._networks = plan.node_machines[0].networks
         self._group = root / f"quorate-lab-{plan.name}-{plan.word}"
-        self._ledger = Ledger(folder / LEDGER_FILE)
+        self._ledger = Ledger(directory / LEDGER_FILE)
         self._switch_machine = Machine(SWITCH, 0, ())
         self._switch = switch = Switch(self._network_of(self._switch_machine))
         self.cut, self.heal, self.cuts = switch.cut, switch.heal, switch.cuts
@@ -55,9 +55,11 @@ class Namespaces(SharedKernel):
         """Create a machine and connect its networks. With `bare`, systemd does not start the node."""
         systemd = self._has_systemd(machine)
         self._make_groups(self._group_of(machine), self._commands_of(machine))
-        folder = self._folder / machine.name
-        folder.mkdir(exist_ok=True)
-        words = python_module("quorate.lab.first_process", machine.name, str(folder), str(self._folder / LEDGER_FILE))
+        directory = self._directory / machine.name
+        directory.mkdir(exist_ok=True)
+        words = python_module(
+            "quorate.lab.first_process", machine.name, str(directory), str(self._directory / LEDGER_FILE)
+        )
         if systemd:
             words += ("--systemd", *([f"systemd.mask={systemd_machine.UNIT}"] if bare else []))
         system = {name: value for name, value in os.environ.items() if name == systemd_machine.SYSTEM_ENVIRONMENT}
@@ -92,7 +94,7 @@ class Namespaces(SharedKernel):
         """
         first_process = self._first(machine)
         self._switch.unplug(machine)
-        with machine_disk.losing_power(self._folder / machine.name, first_process.pid):
+        with machine_disk.losing_power(self._directory / machine.name, first_process.pid):
             cgroup.kill(self._group_of(machine))
             first_process.kill()
         cgroup.freeze(self._group_of(machine), frozen=False)
@@ -137,7 +139,7 @@ class Namespaces(SharedKernel):
         if self._has_systemd(machine):  # the machine has its own programs and its own root user
             inherited = {"PATH": systemd_machine.PATH, "HOME": "/root", "TERM": os.environ.get("TERM", "dumb")}
         # The administrator's client contexts are kept in the lab's directory, and are deleted with the lab.
-        home = str(self._folder / "administrator")
+        home = str(self._directory / "administrator")
         return {**inherited, MACHINE_ENVIRONMENT: machine.name, "XDG_CONFIG_HOME": home}
 
     @override

@@ -20,7 +20,7 @@ from quorate.runtime.overriding import override
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
 
-FOLDER_ENVIRONMENT: Final = "QUORATE_LAB"
+DIRECTORY_ENVIRONMENT: Final = "QUORATE_LAB"
 LOOPBACK_BLOCK: Final = "127.77.0"
 BLOCK_ENVIRONMENT: Final = "QUORATE_LAB_BLOCK"
 """The environment variable that selects another loopback address block, so that two loopback labs can run
@@ -32,8 +32,8 @@ MAX_NODES: Final = 64
 PROFILES: Final = ("default", "fast", "wide")
 PLAN_FILE: Final = "lab.json"
 LEDGER_FILE: Final = "ledger"
-IMAGE_FOLDER: Final = "image"
-SHARED_FOLDER: Final = "shared"
+IMAGE_DIRECTORY: Final = "image"
+SHARED_DIRECTORY: Final = "shared"
 SHARED_POINT: Final = "/run/lab/shared"
 """The mount point of the lab's shared directory on every machine."""
 SWITCH: Final = "switch"
@@ -189,9 +189,9 @@ class Plan:
         if self.profile not in PROFILES:
             raise LabError("input_unknown", kind="profile", name=repr(self.profile), known=", ".join(PROFILES))
 
-    def quorum_path(self, folder: Path) -> str:
+    def quorum_path(self, directory: Path) -> str:
         """Return the path of the lab's shared directory, as its nodes see it."""
-        return SHARED_POINT if self.namespaces else str(folder / SHARED_FOLDER)
+        return SHARED_POINT if self.namespaces else str(directory / SHARED_DIRECTORY)
 
     @property
     def slow(self) -> int:
@@ -239,9 +239,9 @@ class Plan:
             raise LabError("lab_damaged", file=folder / PLAN_FILE, problem=problem) from None
 
 
-def default_folder(name: str) -> Path:
+def default_directory(name: str) -> Path:
     """Return the directory for the lab with this name: QUORATE_LAB if set, otherwise one under /var/tmp."""
-    named = os.environ.get(FOLDER_ENVIRONMENT)
+    named = os.environ.get(DIRECTORY_ENVIRONMENT)
     if named:
         return Path(named).absolute()
     # Each user has a separate base directory, because /var/tmp is world-writable.

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.runtime.overriding import override
 
 AGENT: Final = "fence_lab"
@@ -46,7 +46,7 @@ def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]
             except LabError as problem:
                 self.wfile.write(str(problem).encode())
 
-    path = lab.folder / SHARED_FOLDER / SOCKET
+    path = lab.directory / SHARED_DIRECTORY / SOCKET
     with socketserver.ThreadingUnixStreamServer(str(path), Connection) as server:
         thread = threading.Thread(target=server.serve_forever, args=(0.1,), daemon=True)
         thread.start()

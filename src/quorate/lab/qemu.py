@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from quorate.lab.backends import error_text
-from quorate.lab.plan import IMAGE_FOLDER, Hardware, LabError, Machine
+from quorate.lab.plan import IMAGE_DIRECTORY, Hardware, LabError, Machine
 from quorate.lab.systemd_machine import SOURCE
 
 PROGRAM: Final = ("qemu-system-x86_64", "-nodefaults", "-display", "none", "--m", "1024")
@@ -40,9 +40,9 @@ The TSC cannot be slowed, so `notsc` makes the kernel read an emulated clock."""
 _SKIPPED: Final = "skipped-time"
 
 
-def prepare(folder: Path, wanted: Hardware) -> Hardware:
+def prepare(directory: Path, wanted: Hardware) -> Hardware:
     """Build the image in a lab's directory. Return the hardware with the host-dependent settings filled in."""
-    script, image = SOURCE / "scripts/lab-image", folder / IMAGE_FOLDER
+    script, image = SOURCE / "scripts/lab-image", directory / IMAGE_DIRECTORY
     if not script.exists():
         raise LabError("lab_image_failed", problem="this installation of Quorate has no scripts/lab-image")
     done = subprocess.run((script, image), capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
@@ -51,21 +51,23 @@ def prepare(folder: Path, wanted: Hardware) -> Hardware:
     made = replace(wanted, made_s=datetime.now(UTC).timestamp())
     if not wanted.slow and _kvm_works(image):
         return replace(made, slow=1)
-    (folder / _SKIPPED).write_bytes(bytes(8))
+    (directory / _SKIPPED).write_bytes(bytes(8))
     return replace(made, slow=wanted.slow or USUAL_SLOW, is_emulated=True)
 
 
-def command(folder: Path, machine: Machine, hardware: Hardware, options: Sequence[str], now_s: float) -> list[str]:
-    """Return the command that starts a machine of the lab in `folder`. `options` are kernel parameters."""
-    image, own = folder / IMAGE_FOLDER, folder / machine.name
+def command(directory: Path, machine: Machine, hardware: Hardware, options: Sequence[str], now_s: float) -> list[str]:
+    """Return the command that starts a machine of the lab in `directory`. `options` are kernel parameters."""
+    image, own = directory / IMAGE_DIRECTORY, directory / machine.name
     cards = ",".join(f"{network.interface}:{network.address(machine.host)}/24" for network in machine.networks)
     kernel = [_KERNEL_OPTIONS, f"machine={machine.name}", f"cards={cards}", *options]
     words = [*PROGRAM, *_KVM]
     if hardware.is_emulated:
         kernel.append(_FOR_EMULATION)
-        words = ["env", *map("=".join, slow_clock(folder, hardware).items()), _shared_time(folder), *PROGRAM]
+        words = ["env", *map("=".join, slow_clock(directory, hardware).items()), _shared_time(directory), *PROGRAM]
     # The clocks of the running machines lag behind. A booting machine gets the same date.
-    date = datetime.fromtimestamp(hardware.made_s + (now_s - hardware.made_s) / hardware.slow + skipped_s(folder), UTC)
+    date = datetime.fromtimestamp(
+        hardware.made_s + (now_s - hardware.made_s) / hardware.slow + skipped_s(directory), UTC
+    )
     words += ["-rtc", f"base={date:%Y-%m-%dT%H:%M:%S},clock=rt", *_boot(image, " ".join(kernel))]
     words += ["-daemonize", "-pidfile", f"{own}/pid", "-qmp", f"unix:{own}/monitor,server=on,wait=off"]
     words += ["-chardev", f"file,id=console,path={own}/{CONSOLE_LOG},append=on", "-serial", "chardev:console"]
@@ -90,19 +92,19 @@ def command(folder: Path, machine: Machine, hardware: Hardware, options: Sequenc
     return words
 
 
-def slow_clock(folder: Path, hardware: Hardware) -> dict[str, str]:
+def slow_clock(directory: Path, hardware: Hardware) -> dict[str, str]:
     """Return the environment variables that make a program use the clock of the lab's machines."""
-    return {"LD_PRELOAD": str(folder / IMAGE_FOLDER / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
+    return {"LD_PRELOAD": str(directory / IMAGE_DIRECTORY / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
 
 
-def skip_command(folder: Path) -> tuple[str, ...]:
+def skip_command(directory: Path) -> tuple[str, ...]:
     """Return the command that advances the machines' clocks whenever the host is idle."""
-    return ("env", _shared_time(folder), str(folder / IMAGE_FOLDER / "skip-idle-time"))
+    return ("env", _shared_time(directory), str(directory / IMAGE_DIRECTORY / "skip-idle-time"))
 
 
-def skipped_s(folder: Path) -> float:
+def skipped_s(directory: Path) -> float:
     """Return by how many seconds the machines' clocks have been advanced so far."""
-    file = folder / _SKIPPED
+    file = directory / _SKIPPED
     return int.from_bytes(file.read_bytes(), sys.byteorder) / 1e9 if file.exists() else 0.0
 
 
@@ -139,8 +141,8 @@ def ask(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
     return dict(answer["return"])
 
 
-def _shared_time(folder: Path) -> str:
-    return f"QUORATE_LAB_SKIPPED={folder / _SKIPPED}"
+def _shared_time(directory: Path) -> str:
+    return f"QUORATE_LAB_SKIPPED={directory / _SKIPPED}"
 
 
 def _failure_mark(own: Path, disk: str) -> Path:

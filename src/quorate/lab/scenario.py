@@ -60,7 +60,7 @@ class Scenario:
     def __init__(self, lab: Lab, say: Callable[[str], None]) -> None:
         self.lab = lab
         self.say = say
-        self.record_path = lab.folder / "prober.jsonl"
+        self.record_path = lab.directory / "prober.jsonl"
 
     # ---------------------------------------------------------------- commands
 
@@ -71,7 +71,7 @@ class Scenario:
         )
         if done.returncode:
             name = self.lab.machine(machine).name
-            command, log = " ".join(("quorate", *words)), self.lab.folder / name / RUN_LOG
+            command, log = " ".join(("quorate", *words)), self.lab.directory / name / RUN_LOG
             raise LabError("lab_command_failed", command=command, machine=name, problem=error_text(done), log=log)
         return done.stdout
 
@@ -166,7 +166,7 @@ class Scenario:
     def _add_server_on_loopback(self) -> str:
         with socket.create_server((f"{self.lab.plan.block}.100", 0)) as unused:
             address, port = unused.getsockname()
-        self._add_server(shell_command(_SERVE_AS_NODE, str(self.lab.folder), *WEB_SERVER, address, str(port)))
+        self._add_server(shell_command(_SERVE_AS_NODE, str(self.lab.directory), *WEB_SERVER, address, str(port)))
         return f"{address}:{port}"
 
     def _add_server(self, command: tuple[str, ...], *options: str) -> None:
@@ -186,7 +186,7 @@ class Scenario:
         """Wait until a node reports that the group came online after `since_s`."""
         self.until(
             "the group is online again",
-            lambda: any(e.event == "group online" for e in failover_phases.read(self.lab.folder, since_s)),
+            lambda: any(e.event == "group online" for e in failover_phases.read(self.lab.directory, since_s)),
             limit_s,
         )
 
@@ -204,7 +204,7 @@ class Scenario:
         probes = outages.between(outages.read(self.record_path), began_s * 1000 - 100, boot_time_s() * 1000)
         found = [outage for outage in outages.outages(probes) if outage.is_certain]
         longest = max(found, key=lambda outage: outage.length_ms, default=None)
-        entries = failover_phases.read(self.lab.folder, began_s)
+        entries = failover_phases.read(self.lab.directory, began_s)
         ok = [probe for probe in probes if probe.ok]
         return StepResult(
             outage_ms=longest.length_ms if longest is not None else 0.0,

@@ -40,12 +40,12 @@ class SharedDisks:
 
     def __init__(self, lab: Lab, disks: Sequence[str]) -> None:
         self.lab = lab
-        self._images = {disk: lab.folder / f"{disk}.disk" for disk in disks}
+        self._images = {disk: lab.directory / f"{disk}.disk" for disk in disks}
         self._devices: dict[str, dict[str, str]] = {}
         """The devices of each powered-on machine, by disk name."""
         self._power = threading.Lock()
         for image in self._images.values():
-            Ledger(lab.folder / LEDGER_FILE).record_disk(image)
+            Ledger(lab.directory / LEDGER_FILE).record_disk(image)
             with image.open("wb") as file:
                 file.truncate(SIZE_BYTES)
             _run("mkfs.ext4", "-q", "-E", "nodiscard", str(image))

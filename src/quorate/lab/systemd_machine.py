@@ -23,7 +23,7 @@ from typing import Final, NoReturn
 
 from quorate.adapters.process import kernel
 from quorate.lab import machine_disk
-from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT
 
 SYSTEMD: Final = "/lib/systemd/systemd"
 SYSTEM_ENVIRONMENT: Final = "QUORATE_LAB_SYSTEM"
@@ -38,13 +38,13 @@ _CONSOLES: Final = ("getty.target", "console-getty.service", "systemd-pstore.ser
 """Units that are useless without a screen or a kernel of the machine's own."""
 
 
-def make_root(machine: str, folder: Path) -> Path:
+def make_root(machine: str, directory: Path) -> Path:
     """Mount everything that the machine will see, and return its root directory. Raises OSError.
 
     Call this in the machine's mount namespace, where /run is already empty.
     """
     disk, root = machine_disk.POINT, Path("/run/lab/root")
-    machine_disk.mount(folder)
+    machine_disk.mount(directory)
     new = not (disk / "files").exists()
     for made in (root, disk / "files", disk / "work"):
         made.mkdir(exist_ok=True)
@@ -54,7 +54,7 @@ def make_root(machine: str, folder: Path) -> Path:
         _install(machine, root, with_quorate=system == "/")
         machine_disk.sync()
     _mount_kernel_files(root)
-    for path, place in ((folder.parent / SHARED_FOLDER, SHARED_POINT), (folder.parent / "administrator", "")):
+    for path, place in ((directory.parent / SHARED_DIRECTORY, SHARED_POINT), (directory.parent / "administrator", "")):
         path.mkdir(exist_ok=True)
         _bind(path, root / (place or str(path)).lstrip("/"))
     for path in {SOURCE, Path(sys.prefix), Path(sys.base_prefix)}:
@@ -130,12 +130,12 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
         _let_all_users_reach(root, {SOURCE, Path(sys.prefix), Path(sys.base_prefix)})
 
 
-def _let_all_users_reach(root: Path, folders: set[Path]) -> None:
+def _let_all_users_reach(root: Path, directories: set[Path]) -> None:
     """Make these directories accessible to all users, like an installed package.
 
     On the host, they may be under root's home directory. Only the machine's own files are changed.
     """
-    for parent in {parent for folder in folders for parent in folder.resolve().parents}:
+    for parent in {parent for directory in directories for parent in directory.resolve().parents}:
         place = root / str(parent).lstrip("/")
         if place.exists():
             place.chmod(place.stat().st_mode | 0o011)

@@ -27,7 +27,7 @@ from quorate.lab.plan import (
     CLIENT,
     CLIENT_NETWORK,
     CONTROL_NETWORK,
-    IMAGE_FOLDER,
+    IMAGE_DIRECTORY,
     Hardware,
     LabError,
     Machine,
@@ -55,8 +55,8 @@ _SSH_OPTIONS: Final = (
 class VirtualMachines(Namespaces):
     """Runs a lab's machines with QEMU."""
 
-    def __init__(self, plan: Plan, hardware: Hardware, folder: Path) -> None:
-        super().__init__(plan, folder)
+    def __init__(self, plan: Plan, hardware: Hardware, directory: Path) -> None:
+        super().__init__(plan, directory)
         self._plan, self._hardware = plan, hardware
         self._client = plan.machine(CLIENT)
 
@@ -66,15 +66,15 @@ class VirtualMachines(Namespaces):
         if not machine.number:
             super().power_on(machine)
             if machine == self._client and self._hardware.is_emulated:  # the client runs as long as the lab
-                backends.start(self, machine, qemu.skip_command(self._folder), self._folder / "clock.log")
+                backends.start(self, machine, qemu.skip_command(self._directory), self._directory / "clock.log")
             return
-        own = self._folder / machine.name
+        own = self._directory / machine.name
         if not own.exists():
             self._make_disks(machine)
         self._make_groups(self._group_of(machine))
         self._end_connection(machine)
         options = [f"systemd.mask={systemd_machine.UNIT}"] if bare else []
-        words = qemu.command(self._folder, machine, self._hardware, options, datetime.now(UTC).timestamp())
+        words = qemu.command(self._directory, machine, self._hardware, options, datetime.now(UTC).timestamp())
         switch = str(self._first(self._switch_machine).pid)
         self._on_computer(machine, in_group(self._group_of(machine), ("nsenter", "-t", switch, "--net", *words)))
         self._ledger.record_process(machine.name, Process.of(int((own / "pid").read_text())))
@@ -109,14 +109,14 @@ class VirtualMachines(Namespaces):
         """Return True if the machine is paused."""
         if not machine.number:
             return super().is_frozen(machine)
-        return self.is_on(machine) and not qemu.ask(self._folder / machine.name, "query-status")["running"]
+        return self.is_on(machine) and not qemu.ask(self._directory / machine.name, "query-status")["running"]
 
     @override
     def freeze(self, machine: Machine) -> None:
         """Pause the machine as a hypervisor does: its clocks stop too, and packets to it are lost."""
         self._require_node(machine)
         self._first(machine)
-        qemu.ask(self._folder / machine.name, "stop")
+        qemu.ask(self._directory / machine.name, "stop")
         self._switch.unplug(machine)
 
     @override
@@ -125,7 +125,7 @@ class VirtualMachines(Namespaces):
         self._require_node(machine)
         if self.is_frozen(machine):
             self._switch.plug(machine)
-            qemu.ask(self._folder / machine.name, "cont")
+            qemu.ask(self._directory / machine.name, "cont")
         self._on_machine(machine, "kill", "-CONT", "-1")
 
     @override
@@ -142,7 +142,7 @@ class VirtualMachines(Namespaces):
     @override
     def environment(self, machine: Machine) -> dict[str, str]:
         """Return the environment for commands. On the client, it slows the clock to match the nodes."""
-        slow = qemu.slow_clock(self._folder, self._hardware) if machine == self._client else {}
+        slow = qemu.slow_clock(self._directory, self._hardware) if machine == self._client else {}
         return super().environment(machine) | slow
 
     @override
@@ -171,7 +171,7 @@ class VirtualMachines(Namespaces):
         known = self._hardware.disks if machine.number else ()
         if disk not in known:
             raise LabError("input_unknown", kind="data disk", name=repr(disk), known=", ".join(known) or "none")
-        qemu.set_failing(self._folder / machine.name, disk, failing=failing, running=self.is_on(machine))
+        qemu.set_failing(self._directory / machine.name, disk, failing=failing, running=self.is_on(machine))
 
     def delay(self, machine: Machine, networks: Sequence[Network], delay_ms: int, loss_percent: float) -> None:
         """Delay or drop the packets that a node sends on these networks, until the next call or reboot."""
@@ -198,7 +198,7 @@ class VirtualMachines(Namespaces):
             raise LabError("lab_needs_client")
 
     def _make_disks(self, machine: Machine) -> None:
-        own, below = self._folder / machine.name, self._folder / IMAGE_FOLDER / "system.qcow2"
+        own, below = self._directory / machine.name, self._directory / IMAGE_DIRECTORY / "system.qcow2"
         own.mkdir()
         words = ("qemu-img", "create", "-f", "qcow2", "-F", "qcow2", "-b", str(below), str(own / "system.qcow2"))
         self._on_computer(machine, words)
@@ -207,8 +207,8 @@ class VirtualMachines(Namespaces):
                 file.truncate(size_mib << 20)
 
     def _ssh(self, machine: Machine, *words: str) -> list[str]:
-        options = (f"-o{option}" for option in (*_SSH_OPTIONS, f"ControlPath={self._folder / machine.name}/ssh"))
-        key, address = self._folder / IMAGE_FOLDER / "key", CONTROL_NETWORK.address(machine.host)
+        options = (f"-o{option}" for option in (*_SSH_OPTIONS, f"ControlPath={self._directory / machine.name}/ssh"))
+        key, address = self._directory / IMAGE_DIRECTORY / "key", CONTROL_NETWORK.address(machine.host)
         ssh = ("ssh", "-F", "none", "-i", str(key), *options, f"root@{address}")
         return self.network_command(self._client, (*ssh, *words))
 
@@ -239,4 +239,4 @@ class VirtualMachines(Namespaces):
         return LabError("virtual_machine_not_started", machine=machine.name, problem=problem, console=console)
 
     def _log(self, machine: Machine) -> Path:
-        return self._folder / machine.name / qemu.CONSOLE_LOG
+        return self._directory / machine.name / qemu.CONSOLE_LOG

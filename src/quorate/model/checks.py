@@ -75,7 +75,7 @@ class LinkCheck(LocalValue):
 class FreeCheck(LocalValue):
     """Passes if a directory's file system has at least this much space for unprivileged users."""
 
-    folder: str
+    directory: str
     percent: int = 0
     size_bytes: float = 0
 

@@ -17,23 +17,23 @@ QUIET_INTERVAL_S: Final = 4.0
 DISK_LIMIT_S: Final = 10.0
 
 
-async def keep_logs_short(folder: Path, rest: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
-    """Shorten every log in `folder` that grows too large, until the task is cancelled.
+async def keep_logs_short(directory: Path, rest: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
+    """Shorten every log in `directory` that grows too large, until the task is cancelled.
 
     `rest` waits for at least the given number of seconds.
     """
-    disk = DiskWork(f"the disk of {folder}", DISK_LIMIT_S)
+    disk = DiskWork(f"the disk of {directory}", DISK_LIMIT_S)
     former, size = -1, 0
     while True:
         await rest(QUIET_INTERVAL_S if size == former else CHECK_INTERVAL_S)
         with contextlib.suppress(DiskNotResponding):
-            former, size = size, await disk.run(lambda: _shorten_logs(folder))
+            former, size = size, await disk.run(lambda: _shorten_logs(directory))
 
 
-def _shorten_logs(folder: Path) -> int:
+def _shorten_logs(directory: Path) -> int:
     """Shorten the logs that are too long. Return the size of all logs before that, in bytes."""
     total = 0
-    for path in folder.glob("*.log"):
+    for path in directory.glob("*.log"):
         with contextlib.suppress(OSError):  # if the disk is full, a later check shortens the log
             size = path.stat().st_size
             total += size

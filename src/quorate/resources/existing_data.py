@@ -29,16 +29,16 @@ async def require_no_server(key: ServerKey) -> None:
         raise MissingForNow(f"{found.what} still runs in {key.place}; stop it, and disable its unit if it has one")
 
 
-def nothing_to_take_over(folder: str) -> CannotComeOnlineHere:
+def nothing_to_take_over(directory: str) -> CannotComeOnlineHere:
     """Return the error for a resource with `take_over` if no node has data."""
     return CannotComeOnlineHere(
-        f"take_over is true, but no node has a database in {folder}; mount its disk, or correct data_folder"
+        f"take_over is true, but no node has a database in {directory}; mount its disk, or correct data_folder"
     )
 
 
-def another_database(folder: str) -> CannotComeOnlineHere:
+def another_database(directory: str) -> CannotComeOnlineHere:
     """Return the error for a replica whose rebuild would overwrite a different database."""
     return CannotComeOnlineHere(
-        f"{folder} has another database than the primary, and this may be its only copy; check which of the two you "
+        f"{directory} has another database than the primary, and this may be its only copy; check which of the two you "
         "need; to give this node a replica, rename the directory"
     )

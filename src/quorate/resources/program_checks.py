@@ -10,12 +10,12 @@ from pathlib import Path
 from quorate.model.resources.node_check import NodeCheck
 
 
-def check_program(name: str, program: str, user: str, folder: str = "/") -> tuple[NodeCheck, ...]:
+def check_program(name: str, program: str, user: str, directory: str = "/") -> tuple[NodeCheck, ...]:
     """Return the checks for a program and for the user that runs it.
 
-    `name` is the property that names the program. `folder` is the program's working directory.
+    `name` is the property that names the program. `directory` is the program's working directory.
     """
-    path = Path(folder, program) if "/" in program else Path(shutil.which(program) or f"/nowhere/{program}")
+    path = Path(directory, program) if "/" in program else Path(shutil.which(program) or f"/nowhere/{program}")
     is_unusable = path.exists() and not (path.is_file() and os.access(path, os.X_OK))
     return (
         NodeCheck(

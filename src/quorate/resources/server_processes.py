@@ -26,7 +26,7 @@ from quorate.runtime.clock import boot_time_s
 
 REDIS_IDENTITY: Final = "appendonlydir/quorate.identity"
 """The file that identifies the data if our Redis function was deleted. It is moved and deleted with the data."""
-LIBVIRT_FOLDER: Final = Path("/run/libvirt/qemu")
+LIBVIRT_DIRECTORY: Final = Path("/run/libvirt/qemu")
 """The directory with the PID file and status XML of each virtual machine. Only root can write there."""
 MOVED_MARK: Final = "https://quorate.invalid/moved"
 QEMU_USERS: Final = ("root", "libvirt-qemu", "qemu")
@@ -99,19 +99,21 @@ def find_server(key: ServerKey) -> FoundServer | None:
     return FINDERS[key.type](key, [one for one in candidates if one.user in users])
 
 
-def _working_in(folder: str, is_server: Callable[[str], object], candidates: Sequence[Process]) -> tuple[Process, ...]:
-    """Return the processes of a server whose working directory is `folder`, the main process first."""
+def _working_in(
+    directory: str, is_server: Callable[[str], object], candidates: Sequence[Process]
+) -> tuple[Process, ...]:
+    """Return the processes of a server whose working directory is `directory`, the main process first."""
     found = {}
     for process in candidates:
         with contextlib.suppress(OSError):  # the process has exited, or there are no data
-            if is_server(process.executable()) and os.path.samestat(process.directory(), Path(folder).stat()):
+            if is_server(process.executable()) and os.path.samestat(process.directory(), Path(directory).stat()):
                 found[process.pid] = process
     return tuple(sorted(found.values(), key=lambda one: (one.parent in found, one.start_ticks)))
 
 
-def _start_of(folder: str | Path, name: str, size: int) -> bytes:
+def _start_of(directory: str | Path, name: str, size: int) -> bytes:
     try:
-        return read_start(f"{os.path.realpath(folder)}/{name}", size)
+        return read_start(f"{os.path.realpath(directory)}/{name}", size)
     except OSError:
         return b""
 
@@ -153,9 +155,9 @@ def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | N
     return FoundServer(processes=found, title="the container", own_command=f"podman stop {monitors[found[0].parent]}")
 
 
-def machine_process(domain: str, folder: Path = LIBVIRT_FOLDER) -> Process | None:
+def machine_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | None:
     """Return the QEMU process of a domain. The PID file goes stale if libvirt is not running, so it is only a hint."""
-    file = folder / f"{domain}.pid"
+    file = directory / f"{domain}.pid"
     try:
         process, written_s = read_process(int(file.read_text())), file.stat().st_mtime
         if process is None:
@@ -169,11 +171,11 @@ def machine_process(domain: str, folder: Path = LIBVIRT_FOLDER) -> Process | Non
         return None
 
 
-def find_machine(domain: str, folder: Path = LIBVIRT_FOLDER) -> FoundServer | None:
+def find_machine(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> FoundServer | None:
     """Return a running virtual machine, unless it is the paused target of a live migration by the cluster."""
-    if (process := machine_process(domain, folder)) is None or process.is_dying:
+    if (process := machine_process(domain, directory)) is None or process.is_dying:
         return None
-    status = _start_of(folder, f"{domain}.xml", 1 << 22).decode(errors="replace")
+    status = _start_of(directory, f"{domain}.xml", 1 << 22).decode(errors="replace")
     with contextlib.suppress(OSError):
         waits = not status or (MOVED_MARK in status and "<domstatus state='running'" not in status)
         if not (waits and "-incoming" in process.arguments()):

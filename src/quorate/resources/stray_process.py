@@ -31,7 +31,7 @@ OWN_MODULES: Final = "quorate."
 
 
 def find_stray(
-    pid_file: str, content: bytes, arguments: Sequence[str], working_folder: str, user: str
+    pid_file: str, content: bytes, arguments: Sequence[str], working_directory: str, user: str
 ) -> OutsideProcess | None:
     """Return the process that the PID file names, if it runs this command line.
 
@@ -50,7 +50,7 @@ def find_stray(
         words = _command_line(pid)
         runs = _runs(pid, words, arguments)
         own = user in {"", "root"} or _belongs_to(pid, user)
-        if runs and own and _is_outside(pid) and _names_same_files(pid, arguments, working_folder):
+        if runs and own and _is_outside(pid) and _names_same_files(pid, arguments, working_directory):
             unless_returned.pop_all()
             return found
         if runs or _may_run(pid, words, arguments[0]):
@@ -103,15 +103,15 @@ def _was_started_as(pid: int, name: str) -> bool:
         return False
 
 
-def _names_same_files(pid: int, arguments: Sequence[str], working_folder: str) -> bool:
+def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str) -> bool:
     """Return True if the arguments name the same files for the process and for the resource.
 
     A relative path, such as `worker.py`, depends on the working directory.
     """
-    folder = f"/proc/{pid}/cwd"
-    if _is_same(folder, working_folder):
+    directory = f"/proc/{pid}/cwd"
+    if _is_same(directory, working_directory):
         return True
-    return not any(os.path.exists(f"{folder}/{word}") for word in arguments if word[:1] not in {"/", "-", ""})  # noqa: PTH110
+    return not any(os.path.exists(f"{directory}/{word}") for word in arguments if word[:1] not in {"/", "-", ""})  # noqa: PTH110
 
 
 def _may_run(pid: int, words: list[str], program: str) -> bool:

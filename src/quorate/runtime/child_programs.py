@@ -59,7 +59,7 @@ class ChildProgram:
     environment: Mapping[str, str] = field(default_factory=tool_environment)
     is_urgent: bool = False
     """Keep the daemon's priority and cgroup, because a failover may be waiting for this program."""
-    folder: str | None = None
+    directory: str | None = None
     user: pwd.struct_passwd | None = None
     """Run as this user, with its primary group only. Without root, the user does not change."""
     descriptors: tuple[int, ...] = ()
@@ -125,7 +125,7 @@ class _Run:
         if prefix := launch_prefix(program.user, is_urgent=program.is_urgent):
             _check_executable(program.words[0], program.environment)
         self._process = process = subprocess.Popen(
-            (*prefix, *program.words), env=program.environment, cwd=program.folder, pass_fds=program.descriptors,
+            (*prefix, *program.words), env=program.environment, cwd=program.directory, pass_fds=program.descriptors,
             stdin=subprocess.PIPE if program.input else subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=_ERRORS[program.errors], bufsize=0,
             start_new_session=True,

@@ -131,10 +131,10 @@ def can_raise_priority() -> bool:
 
 
 def _take(nice: int, out_of_memory_score: int, process: int | None = None) -> None:
-    folder = Path("/proc", "self" if process is None else str(process))
+    directory = Path("/proc", "self" if process is None else str(process))
     with contextlib.suppress(OSError):  # no permission, or the process has exited
-        for thread in (folder / "task").iterdir():  # nice values are per thread
+        for thread in (directory / "task").iterdir():  # nice values are per thread
             os.setpriority(os.PRIO_PROCESS, int(thread.name), nice)
     for name, value in (("autogroup", nice), ("oom_score_adj", out_of_memory_score)):
         with contextlib.suppress(OSError):  # no permission, or a kernel without autogroup
-            (folder / name).write_text(str(value))
+            (directory / name).write_text(str(value))

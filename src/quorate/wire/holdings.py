@@ -168,8 +168,8 @@ def holding_from_json(value: object) -> Holding:
             "prefix_length": int(prefix_length),
         }:
             return AddressHolding(index, address, prefix_length)
-        case {"kind": "control_group", "folder": str(folder)}:
-            return ControlGroupHolding(folder)
+        case {"kind": "control_group", "folder": str(directory)}:
+            return ControlGroupHolding(directory)
         case {"kind": "unit", "unit": str(unit), "control_group": str(control_group), **more}:
             return UnitHolding(unit, control_group, more.get("may_freeze") is True)
         case {"kind": "file_system", "device": str(device), "number": int(number)}:

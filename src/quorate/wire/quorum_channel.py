@@ -13,7 +13,7 @@ from quorate.model.base import Value
 from quorate.model.base import encode as as_json
 
 LINE_LIMIT_BYTES: Final = 1 << 16
-DATA_FOLDER: Final = "{data}"
+DATA_DIRECTORY: Final = "{data}"
 """Placeholder in a command line for the etcd member's data directory, which only the storage process knows."""
 
 
@@ -33,7 +33,7 @@ class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
     known: bool
     """True if this cluster has used the storage before."""
     argv: tuple[str, ...]
-    """The member's command line, with `DATA_FOLDER` in place of its data directory."""
+    """The member's command line, with `DATA_DIRECTORY` in place of its data directory."""
     term: int = 0
     index: int = 0
     """With `term`, the member's last log entry, as far as the daemon knows."""

@@ -31,7 +31,7 @@ from quorate.model.resources.type_reports import TypesFact
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask, store_types
-from quorate.resources.loading.own_types import TypeUnusable, manifest_in_code, types_folder
+from quorate.resources.loading.own_types import TypeUnusable, manifest_in_code, types_directory
 from quorate.schema.resource_types import TypeCode
 
 CODE = """
@@ -132,14 +132,14 @@ async def test_type_is_removed_only_without_resources_and_other_files_stay(
     assert ("own" in cluster.types.names(), cluster.types.find("own")) == (False, None)
     assert await refused(cluster, unregister()) == {"name_unknown"}
 
-    types_folder().mkdir(parents=True)
-    (types_folder() / "own.py").write_text("import nothing_like_this")
+    types_directory().mkdir(parents=True)
+    (types_directory() / "own.py").write_text("import nothing_like_this")
     await put_type(cluster)
     await let_node_follow(cluster, tmp_path)
     assert cluster.view.types[1].record.unusable == {}, "the registered type counts, and not the node's own file"
     await run(cluster, unregister())
     await let_node_follow(cluster, tmp_path)
-    assert (types_folder() / "own.py").exists()
+    assert (types_directory() / "own.py").exists()
 
 
 @pytest.mark.parametrize(

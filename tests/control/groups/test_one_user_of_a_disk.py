@@ -43,7 +43,7 @@ async def test_disk_of_another_resource_is_refused(world: NodeInMemory, key: str
     await run(world, lambda v, c: change_resource(v, "first", ResourceChange(properties={"reservation": "off"}), c))
 
 
-async def test_two_resources_can_name_the_same_folder_of_a_server(world: NodeInMemory) -> None:
+async def test_two_resources_can_name_the_same_directory_of_a_server(world: NodeInMemory) -> None:
     await make(world, "first", "web", "device", "server:/data")
     await make(world, "second", "other", "device", "server:/data")
 

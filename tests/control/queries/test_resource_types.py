@@ -11,7 +11,7 @@ from quorate.control.queries.resource_types import list_types, show_type
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Refused
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.resources.loading.own_types import types_folder
+from quorate.resources.loading.own_types import types_directory
 
 
 @pytest.mark.needs("ocf")
@@ -40,8 +40,8 @@ def test_unknown_type_is_refused_with_a_similar_name_or_the_way_to_find_one(give
 def test_installed_type_with_a_fault_is_not_called_unknown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The answer was: there is no resource type 'broken', did you mean broken?"""
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
-    types_folder().mkdir(parents=True)
-    (types_folder() / "broken.py").write_text("import nothing_like_this")
+    types_directory().mkdir(parents=True)
+    (types_directory() / "broken.py").write_text("import nothing_like_this")
     with pytest.raises(Refused) as refused:
         show_type(ClusterView(), InstalledTypes(), "broken")
     (problem,) = refused.value.problems

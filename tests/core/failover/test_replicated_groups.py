@@ -783,12 +783,12 @@ def test_forecast_says_that_the_group_waits_if_only_the_primary_has_every_change
 
 
 def test_explanation_says_why_the_first_data_cannot_be_created() -> None:
-    class WithoutFolder(ReplicatedCluster):
+    class WithoutDirectory(ReplicatedCluster):
         @override
         def _obey_order(self, node: int, order: ReplicaOrder) -> None:
             self.replicas[node] = ReplicaState(problem="no such folder" if isinstance(order.step, Create) else "")
 
-    cluster = WithoutFolder()
+    cluster = WithoutDirectory()
     cluster.run()
     found = explain_group(cluster.view, "g", decision_time_at(cluster.view, cluster.wall_s(), {}, {}))
     assert "the replica of resource r on n1 has a problem: no such folder" in found.why_not_running

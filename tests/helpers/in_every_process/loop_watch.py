@@ -33,7 +33,7 @@ _NO_SERVERS = ("cli/", "lab/", "client/", "node/setup/", "sdk/testing")
 """Commands for people have an event loop, too, but nothing else waits for it."""
 _ON_PURPOSE = ("resource_host/own_code", "resource_host/watchdog_thread")
 """No code of a type may run while its processes are killed, or while the host waits to be frozen."""
-_FOLDERS_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate/")
+_DIRECTORIES_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate/")
 
 
 def slowdown() -> int:
@@ -95,7 +95,7 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     if event == "subprocess.Popen" and any(place.endswith("run_blocking") for place in _places_in_loop()):
         _waits("a program")
     is_write = event == "open" and arguments[2] & (os.O_WRONLY | os.O_RDWR)  # reads come from the cache
-    if is_write and any(folder in str(arguments[0]) for folder in _FOLDERS_ON_DISKS):
+    if is_write and any(directory in str(arguments[0]) for directory in _DIRECTORIES_ON_DISKS):
         _waits(f"the disk of {arguments[0]}")
 
 

@@ -9,7 +9,7 @@ import os
 import threading
 from pathlib import Path
 
-FOLDER = "QUORATE_TEST_COVERAGE"
+DIRECTORY = "QUORATE_TEST_COVERAGE"
 """The environment variable with the folder for the figures."""
 SAVE_EVERY_S = 4.0
 
@@ -19,7 +19,7 @@ def install(*, is_server: bool) -> None:
 
     product = Path(__file__).parents[3] / "src/quorate"
     coverage = Coverage(
-        data_file=Path(os.environ[FOLDER]) / "process",
+        data_file=Path(os.environ[DIRECTORY]) / "process",
         data_suffix=True,
         auto_data=True,
         branch=True,

@@ -23,11 +23,11 @@ async def _report(world: NodeInMemory, state: ResourceState, detail: str) -> Non
     fact = ResourceFact(state=state, detail=detail, last_failure=detail, exhausted=True, restarts=3, failures=4)
     known = world.view.facts[1, group].record
     await world.put((keys.fact_group(1, group), replace(known, resources={**known.resources, site.id: fact})))
-    folder = world.signer._file_paths.log
-    folder.mkdir(parents=True, exist_ok=True)
+    directory = world.signer._file_paths.log
+    directory.mkdir(parents=True, exist_ok=True)
     lines = ({"timestamp": world.wall_time(), "level": "info", "resource": site.id, "text": text} for text in LOG)
     stamped = ({**line, "timestamp": f"{line['timestamp'][:19]}.{n}Z"} for n, line in enumerate(lines))
-    (folder / "service.log").write_text("".join(f"{json.dumps(line)}\n" for line in stamped))
+    (directory / "service.log").write_text("".join(f"{json.dumps(line)}\n" for line in stamped))
 
 
 async def _down(world: NodeInMemory, node: int) -> None:

@@ -123,7 +123,7 @@ async def browser(tmp_path: Path) -> AsyncIterator[Browser]:
         await world.assign("web", 1)
         await run(world, lambda view, context: group_online(view, "web", context))
         await world.report_desired_states("web")
-        server, tls = ApiServer(), TlsPaths.in_folder(FilePaths(tmp_path).pki)
+        server, tls = ApiServer(), TlsPaths.in_directory(FilePaths(tmp_path).pki)
         assert not await server.start(world, None, (), tls, ConsoleSocket(tmp_path / "console.sock", os.geteuid()))
         async with Service(tmp_path / "console.sock") as service:
             made = Browser(world, Console(service).app())

@@ -42,6 +42,6 @@ def write_log(data_dir: Path, member: int, last_entry: int) -> None:
     """Write a log of etcd with one entry: each record has a length, a kind (field 1) and data (field 3)."""
     data = {1: bytes([0x08, *member.to_bytes(2, "big")]), 2: bytes([0x18, last_entry])}
     records = [bytes([0x08, kind, 0x1A, len(content)]) + content for kind, content in data.items()]
-    folder = data_dir / "member" / "wal"
-    folder.mkdir(parents=True, exist_ok=True)
-    (folder / "0.wal").write_bytes(b"".join(len(one).to_bytes(8, "little") + one for one in records) + bytes(8))
+    directory = data_dir / "member" / "wal"
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / "0.wal").write_bytes(b"".join(len(one).to_bytes(8, "little") + one for one in records) + bytes(8))

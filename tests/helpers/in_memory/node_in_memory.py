@@ -310,13 +310,13 @@ async def faces_world(root: Path, nodes: int = 3) -> AsyncIterator[NodeInMemory]
             await replica_task
 
 
-async def issue_client_certificate(world: NodeInMemory, folder: Path, name: str, role: RoleName) -> None:
+async def issue_client_certificate(world: NodeInMemory, directory: Path, name: str, role: RoleName) -> None:
     """Issue a certificate for a person, and write it with its key into that folder."""
     key = pki.make_key()
     request = pki.make_request(key, name).decode()
     expires_s = int(datetime.now(UTC).timestamp()) + 86_400
     certificate, authority = world.signer.user_certificate(request, name, expires_s)
     files = {"client.pem": certificate.encode(), "client.key": key, "node-ca.pem": authority.encode()}
-    pki.write_files(folder, files)
+    pki.write_files(directory, files)
     record = UserCertificate(name=name, role=role, issued_at=world.wall_time(), expires_s=int(world.now_s) + 86_400)
     await world.put((keys.USER + pki.request_key_hash(request.encode()), record))

@@ -39,7 +39,7 @@ class QuietHost(ResourceHost):
         self.processes = MemoryProcesses(World())
         self.reports: list[State] = []
         self.replicas: list[ReplicaReport] = []
-        self.replica_folder = Path("/nowhere")
+        self.replica_directory = Path("/nowhere")
         self.start_notes = StartNotes(Path("/nowhere"), Path("/nowhere"), "quiet")
         self.logged: list[tuple[str, str]] = []
         self.moved = asyncio.Event()
@@ -62,7 +62,7 @@ class QuietHost(ResourceHost):
 
     @override
     def replica_file(self, resource_id: str) -> Path:
-        return self.replica_folder / f"{resource_id}.json"
+        return self.replica_directory / f"{resource_id}.json"
 
     @override
     def log(self, resource_id: str, level: LogLevel, text: str) -> None:

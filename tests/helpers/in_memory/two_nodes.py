@@ -70,7 +70,7 @@ class TwoNodes:
     async def start(self) -> None:
         """Start both nodes, and save a certificate for the client."""
         first, root = self.worlds[0], self.line.root
-        tls = TlsPaths.in_folder(FilePaths(root).pki)
+        tls = TlsPaths.in_directory(FilePaths(root).pki)
         self._replica = asyncio.create_task(self.worlds[1].follow())
         self.start_coordinator()
         for world, server in zip(self.worlds, self._servers, strict=True):
@@ -85,9 +85,9 @@ class TwoNodes:
             )
             await first.put((f"{keys.SPEC_NODE}{world.node}", spec))
         await first.delete(f"{keys.SPEC_NODE}3")
-        folder = root / "etc/quorate/profiles/alpha"
-        await issue_client_certificate(first, folder, USER, "administrator")
-        certificate, key, authority = ((folder / f).read_text() for f in ("client.pem", "client.key", "node-ca.pem"))
+        directory = root / "etc/quorate/profiles/alpha"
+        await issue_client_certificate(first, directory, USER, "administrator")
+        certificate, key, authority = ((directory / f).read_text() for f in ("client.pem", "client.key", "node-ca.pem"))
         urls = tuple(f"https://127.0.0.1:{proxy.port}" for proxy in self.proxies)
         made = Profile(
             cluster="alpha",
@@ -97,7 +97,7 @@ class TwoNodes:
             authority=authority,
             servers=(first.public_key,),
         )
-        write_profile(folder, made)
+        write_profile(directory, made)
 
     async def stop(self) -> None:
         """Stop both nodes."""

@@ -13,9 +13,9 @@ ROOT = Path(__file__).parents[3]
 LIMIT_S = 300.0
 
 
-def build_package(folder: Path, version: str, *options: str, sources: Path = ROOT) -> Path:
+def build_package(directory: Path, version: str, *options: str, sources: Path = ROOT) -> Path:
     """Build a package of this version in the folder, and return its path."""
-    return Path(output_of(sources / "packaging/build", "--to", folder, "--version", version, *options))
+    return Path(output_of(sources / "packaging/build", "--to", directory, "--version", version, *options))
 
 
 def bundled_etcd() -> Path:

@@ -22,8 +22,8 @@ LIMIT_MS = 90_000
 def console_of(lab: Lab) -> Iterator[Page]:
     """Open the console of node 1, and sign in with a link."""
     words = lab.backend.network_command(lab.machine("client"), (CHROMIUM,))
-    with tempfile.TemporaryDirectory() as folder, sync_playwright() as playwright:
-        program = Path(folder) / "chromium"
+    with tempfile.TemporaryDirectory() as directory, sync_playwright() as playwright:
+        program = Path(directory) / "chromium"
         program.write_text(f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n')
         program.chmod(0o755)
         browser = playwright.chromium.launch(executable_path=program, args=["--no-sandbox", "--no-proxy-server"])

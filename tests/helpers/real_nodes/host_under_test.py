@@ -151,13 +151,13 @@ class ServiceEnd:
 class HostUnderTest:
     """One host process. It is killed by its process id at the end."""
 
-    def __init__(self, folder: Path, *arguments: str, prefix: tuple[str, ...] = (), name: str = "shared") -> None:
-        self.path = folder / f"{name}.sock"
+    def __init__(self, directory: Path, *arguments: str, prefix: tuple[str, ...] = (), name: str = "shared") -> None:
+        self.path = directory / f"{name}.sock"
         given = {"--lease": "-", "--holdings": "-"}
         given.update(zip(arguments[::2], arguments[1::2], strict=True))
         words = [*prefix, *python_module("quorate.resource_host", "--name", name, "--socket", str(self.path))]
         words += [word for pair in given.items() for word in pair]
-        self.errors = folder / f"{name}.stderr"
+        self.errors = directory / f"{name}.stderr"
         with self.errors.open("wb") as errors:
             self.process = subprocess.Popen(words, stderr=errors, env={**os.environ, "PATH": _MARKED_PATH})
         self._connections: list[ServiceEnd] = []

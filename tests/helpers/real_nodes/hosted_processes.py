@@ -21,7 +21,7 @@ async def _refuse(request: object) -> NoReturn:
 
 @contextmanager
 def hosted_processes(
-    folder: Path,
+    directory: Path,
     sentinel: Path | None = None,
     log: Callable[[str], None] = lambda _: None,
     answer: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]] = _refuse,
@@ -33,7 +33,7 @@ def hosted_processes(
     variables for all of them.
     """
     launcher, holdings = Launcher(), HoldingsClient("test", sentinel)
-    socket = ProgramSocket(folder / "socket", answer)
+    socket = ProgramSocket(directory / "socket", answer)
     try:
         yield HostedProcesses(
             "r",

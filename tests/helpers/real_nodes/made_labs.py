@@ -19,7 +19,7 @@ from real_nodes.logs_of_failed_tests import ends_of_logs
 from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, find_binary
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.node.config.paths import FilePaths
 
@@ -31,31 +31,31 @@ A_PROGRAM = ("--type", "Generic Application", "--set", f"user={OWN_USER}")
 
 
 @contextlib.contextmanager
-def lab_folder() -> Iterator[Path]:
+def lab_directory() -> Iterator[Path]:
     """Choose the folder of a new lab, and remove the lab at the end."""
     # The path of a socket has at most 107 bytes, and the folders of pytest have long names.
     with (
         tempfile.TemporaryDirectory(prefix="q", ignore_cleanup_errors=True) as short,
         pytest.MonkeyPatch.context() as environment,
     ):
-        folder = Path(short) / "lab"
-        environment.setenv(FOLDER_ENVIRONMENT, str(folder))
+        directory = Path(short) / "lab"
+        environment.setenv(DIRECTORY_ENVIRONMENT, str(directory))
         environment.setenv("PATH", f"{Path(sys.executable).parent}:{os.environ['PATH']}")
         environment.setenv("HOME", short)
         try:
-            yield folder
+            yield directory
         except Exception:
-            for heading, lines in ends_of_logs(folder):  # the lab is gone when the report of the test is made
+            for heading, lines in ends_of_logs(directory):  # the lab is gone when the report of the test is made
                 print(f"--- {heading}\n{lines}")
             raise
         finally:
-            clear(folder)
+            clear(directory)
 
 
 @contextlib.contextmanager
 def namespaced(name: str, nodes: int = 3, *, quorum: str = "") -> Iterator[Scenario]:
     """Run a cluster in namespaces. Every node votes, and also the quorum resource if there is one."""
-    with lab_folder():
+    with lab_directory():
         scenario = Scenario(
             Lab.make(name, nodes, PROFILE, namespaces=True, quorum=quorum, console=False), lambda _: None
         )
@@ -66,21 +66,21 @@ def namespaced(name: str, nodes: int = 3, *, quorum: str = "") -> Iterator[Scena
 @contextlib.contextmanager
 def with_systemd(name: str, nodes: int) -> Iterator[Lab]:
     """Prepare machines with a real systemd, without a cluster."""
-    with lab_folder():
+    with lab_directory():
         yield Lab.make(name, nodes, PROFILE, namespaces=True, systemd=True)
 
 
 @contextlib.contextmanager
 def machine_alone(name: str, *, systemd: bool) -> Iterator[Lab]:
     """Prepare one machine in namespaces, without a cluster. Needs root."""
-    with lab_folder():
+    with lab_directory():
         yield Lab.make(name, 1, PROFILE, namespaces=True, systemd=systemd)
 
 
 @contextlib.contextmanager
 def on_loopback(name: str, nodes: int, profile: str = PROFILE, *, console: bool = False) -> Iterator[Lab]:
     """Prepare machines on loopback, without a cluster."""
-    with lab_folder():
+    with lab_directory():
         yield Lab.make(name, nodes, profile, namespaces=False, console=console)
 
 
@@ -96,7 +96,7 @@ def sync_disk(lab: Lab, machine: str | int) -> None:
 
 
 @contextlib.contextmanager
-def state_folder(lab: Lab, machine: str | int) -> Iterator[Path]:
+def state_directory(lab: Lab, machine: str | int) -> Iterator[Path]:
     """Open /var/lib/quorate of a machine in namespaces, also if the machine is off. Changes survive a power loss."""
     is_off = not lab.backend.is_on(lab.machine(machine))
     if is_off:
@@ -160,9 +160,9 @@ def run_program(lab: Lab, group: str, command: str, *options: str, on: int = 1, 
     quorate_output(lab, on, "group", "start", group, "--wait")
 
 
-def wrap_etcd(folder: Path, environment: pytest.MonkeyPatch, line: str) -> None:
+def wrap_etcd(directory: Path, environment: pytest.MonkeyPatch, line: str) -> None:
     """Let the nodes of the next lab run this shell command before each start of etcd."""
-    script = folder / "etcd"
+    script = directory / "etcd"
     script.write_text(f'#!/bin/sh\n{line}\nexec {find_binary(os.environ)} "$@"\n')
     script.chmod(0o755)
     environment.setenv(BINARY_ENVIRONMENT, str(script))

@@ -113,10 +113,10 @@ class Node:
         """Return every process that was started with this node's root, even if its parent has changed."""
         mark = f"{ROOT_ENVIRONMENT}={self.file_paths.root}".encode()
         found: dict[int, str] = {}
-        for folder in Path("/proc").iterdir():
+        for directory in Path("/proc").iterdir():
             with suppress(OSError):
-                if folder.name.isdigit() and mark in (folder / "environ").read_bytes().split(b"\0"):
-                    found[int(folder.name)] = (folder / "cmdline").read_bytes().replace(b"\0", b" ").decode()
+                if directory.name.isdigit() and mark in (directory / "environ").read_bytes().split(b"\0"):
+                    found[int(directory.name)] = (directory / "cmdline").read_bytes().replace(b"\0", b" ").decode()
         return {pid: command for pid, command in found.items() if not has_ended(pid)}
 
     def process(self, word: str) -> int:

@@ -38,9 +38,9 @@ def busy_programs(count: int, limit_s: float) -> Iterator[None]:
 class NodeLogs:
     """The lines that the sentinels of a lab have logged since this object was made."""
 
-    def __init__(self, folder: Path) -> None:
-        """Note how long the logs are. `folder` is the folder of the lab."""
-        self._sizes = {path: path.stat().st_size for path in folder.glob("node*/node.log")}
+    def __init__(self, directory: Path) -> None:
+        """Note how long the logs are. `directory` is the folder of the lab."""
+        self._sizes = {path: path.stat().st_size for path in directory.glob("node*/node.log")}
 
     def stops(self) -> list[str]:
         """Return the lines which say that a node ended or froze its resources, or killed a service that seemed to hang.

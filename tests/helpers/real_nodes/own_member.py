@@ -18,7 +18,7 @@ LIMIT_S = 5.0
 
 def file_paths(lab: Lab, number: int) -> FilePaths:
     """Return the files of a node of a lab on loopback."""
-    return FilePaths(lab.folder / f"node{number}" / "root")
+    return FilePaths(lab.directory / f"node{number}" / "root")
 
 
 @asynccontextmanager

@@ -28,14 +28,14 @@ UPGRADE_PAGE = Path(__file__).parents[3] / "docs/howto/postgresql-upgrade.md"
 
 def use_repository(replicas: Replicas, *options: str, **properties: PropertyValue) -> Path:
     """Let all replicas back up into one new folder, and return it. Only the first backup is made by itself."""
-    folder = replicas.folder / "repository"
-    folder.mkdir()
-    shutil.chown(folder, "postgres")
-    shutil.chown(replicas.folder, "postgres")
-    given: list[str | int | float | bool] = [f"repo1-path={folder}", "compress-type=lz4", "job-retry=0", *options]
+    directory = replicas.directory / "repository"
+    directory.mkdir()
+    shutil.chown(directory, "postgres")
+    shutil.chown(replicas.directory, "postgres")
+    given: list[str | int | float | bool] = [f"repo1-path={directory}", "compress-type=lz4", "job-retry=0", *options]
     for node in (1, 2, 3):
         change(replicas[node], backup_options=given, **{"backup_schedule": "", "full_backup_schedule": ""} | properties)
-    return folder
+    return directory
 
 
 def separate(replica: Postgresql) -> None:
@@ -90,9 +90,9 @@ async def archive_all(node: int) -> None:
             await ask(node, "SELECT pg_reload_conf(), pg_sleep(0.1)")
 
 
-async def adopt(replicas: Replicas, node: int, folder: str, generation: int, *given_up: str) -> int:
+async def adopt(replicas: Replicas, node: int, directory: str, generation: int, *given_up: str) -> int:
     """Do what the cluster does after `replica adopt` and a start. No primary runs. Return the new generation."""
-    data, used = await replicas[node].adopt_data(Adoption(next(_NUMBERS), folder, given_up, generation))
+    data, used = await replicas[node].adopt_data(Adoption(next(_NUMBERS), directory, given_up, generation))
     position = await replicas[node].position()
     assert position is not None
     assert position.data == data

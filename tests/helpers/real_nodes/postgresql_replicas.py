@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from real_nodes.hosted_processes import hosted_processes
-from servers.postgresql_programs import PROGRAM_FOLDER, PROGRAMS, VERSION
+from servers.postgresql_programs import PROGRAM_DIRECTORY, PROGRAMS, VERSION
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
@@ -27,10 +27,10 @@ KEY: Final = bytes(range(32))
 LIMIT_S: Final = 60.0
 
 
-def postgresql(node: int, folder: Path, **properties: PropertyValue) -> Postgresql:
+def postgresql(node: int, directory: Path, **properties: PropertyValue) -> Postgresql:
     given: dict[str, PropertyValue] = {
-        "data_folder": str(folder / f"n{node}"),
-        "program_folder": PROGRAM_FOLDER,
+        "data_folder": str(directory / f"n{node}"),
+        "program_folder": PROGRAM_DIRECTORY,
         "port": PORT,
         "listen_addresses": [f"127.0.0.{node}"],
         "access": ["host all all 127.0.0.0/8 trust"],
@@ -54,8 +54,8 @@ def use_keys(replica: Postgresql, *keys: bytes) -> None:
 class Replicas:
     """Three nodes with a replica each, numbered from 1."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
         self._nodes: dict[int, Postgresql] = {}
         self._end = contextlib.ExitStack()
 
@@ -65,8 +65,8 @@ class Replicas:
     async def open(self) -> None:
         values = MemoryValues()
         for number in (1, 2, 3):
-            replica = self._nodes[number] = postgresql(number, self.folder)
-            own = self.folder / f"host{number}"
+            replica = self._nodes[number] = postgresql(number, self.directory)
+            own = self.directory / f"host{number}"
             own.mkdir()
             processes = hosted_processes(own, log=lambda line, number=number: print(f"n{number}: {line}"))  # type: ignore[misc]
             replica.context.processes = self._end.enter_context(processes)  # type: ignore[misc]
@@ -198,15 +198,15 @@ async def ask(node: int, statement: str, database: str = "postgres") -> str:
 @contextlib.asynccontextmanager
 async def three_replicas() -> AsyncIterator[Replicas]:
     # The servers write in memory, because a test of the disk would take most of the time.
-    folder = tempfile.mkdtemp(dir="/dev/shm")
-    os.chmod(folder, 0o755)  # noqa: PTH101 - no method of a path in a coroutine
-    opened = Replicas(Path(folder))
+    directory = tempfile.mkdtemp(dir="/dev/shm")
+    os.chmod(directory, 0o755)  # noqa: PTH101 - no method of a path in a coroutine
+    opened = Replicas(Path(directory))
     try:
         await opened.open()
         yield opened
     finally:
         await opened.close()
-        shutil.rmtree(folder)
+        shutil.rmtree(directory)
 
 
 def change(replica: Postgresql, **properties: PropertyValue) -> None:

@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from quorate.adapters.process.proc import stat_fields
-from quorate.files.control_groups import folder_of_process, is_thawed
+from quorate.files.control_groups import cgroup_directory_of, is_thawed
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import group_processes, is_web_server
@@ -47,10 +47,10 @@ def can_run(pid: int) -> bool:
 
     From the order to freeze or to kill on, a process runs no code of its own. A thaw of a killed process shows nothing.
     """
-    folder = folder_of_process(pid)
-    if folder is None:
+    directory = cgroup_directory_of(pid)
+    if directory is None:
         return False
-    above = (one for one in (folder, *folder.parents) if (one / "cgroup.freeze").exists())
+    above = (one for one in (directory, *directory.parents) if (one / "cgroup.freeze").exists())
     if not all(map(is_thawed, above)):
         return False
     try:

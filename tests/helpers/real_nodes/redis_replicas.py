@@ -32,9 +32,9 @@ NAME = "redis" if shutil.which("redis-server") else "valkey"
 LIMIT_S: Final = 60.0
 
 
-def redis(node: int, folder: Path, **properties: PropertyValue) -> Redis:
+def redis(node: int, directory: Path, **properties: PropertyValue) -> Redis:
     given: dict[str, PropertyValue] = {
-        "data_folder": str(folder / f"n{node}"),
+        "data_folder": str(directory / f"n{node}"),
         "port": PORT,
         "listen_addresses": [f"127.0.0.{node}"],
         "settings": ["maxmemory=64mb"],
@@ -100,9 +100,9 @@ async def follows(primary: Redis, node: str) -> None:
 async def three_replicas() -> AsyncIterator[tuple[Redis, Redis, Redis]]:
     """Offer three replicas that have no data yet."""
     # The servers write in memory, because a test of the disk would take most of the time.
-    folder, user = Path(tempfile.mkdtemp(dir="/dev/shm")), pwd.getpwnam("redis")
-    os.chown(folder, user.pw_uid, user.pw_gid)
-    made = redis(1, folder), redis(2, folder), redis(3, folder)
+    directory, user = Path(tempfile.mkdtemp(dir="/dev/shm")), pwd.getpwnam("redis")
+    os.chown(directory, user.pw_uid, user.pw_gid)
+    made = redis(1, directory), redis(2, directory), redis(3, directory)
     with contextlib.ExitStack() as end:
         try:
             for number, replica in enumerate(made, 1):
@@ -115,4 +115,4 @@ async def three_replicas() -> AsyncIterator[tuple[Redis, Redis, Redis]]:
             for replica in made:
                 await replica.terminate()
                 await replica.close()
-            shutil.rmtree(folder)
+            shutil.rmtree(directory)

@@ -91,7 +91,7 @@ class WrittenDisk:
         return re.findall(r"conn\( \w+ -> (\w+) \)", self._console(number))[-1] in {"SyncSource", "SyncTarget"}
 
     def _console(self, number: int) -> str:
-        return (self.lab.folder / self.lab.machine(number).name / CONSOLE_LOG).read_text(errors="replace")
+        return (self.lab.directory / self.lab.machine(number).name / CONSOLE_LOG).read_text(errors="replace")
 
     def until_writing(self, number: int) -> None:
         """Wait until the program on a node reports more blocks than the one that may be under way."""

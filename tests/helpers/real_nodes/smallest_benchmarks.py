@@ -5,9 +5,9 @@ from __future__ import annotations
 import subprocess
 from typing import Final
 
-from real_nodes.made_labs import lab_folder
+from real_nodes.made_labs import lab_directory
 
-from all import BENCHMARKS, FOLDER
+from all import BENCHMARKS, DIRECTORY
 
 OF_FAILURES: Final = (
     *("cold_start", "outages", "network_loss", "silences", "recorded", "two_nodes", "light_witness"),
@@ -26,7 +26,7 @@ OF_COSTS: Final = tuple(
 
 def check_benchmark(name: str) -> None:
     """Fail unless the benchmark runs to its end and reports figures. `bench/all` limits its time."""
-    with lab_folder():
-        done = subprocess.run((FOLDER / "all", "--smallest", name), capture_output=True, text=True, check=False)
+    with lab_directory():
+        done = subprocess.run((DIRECTORY / "all", "--smallest", name), capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stdout.startswith(f"{name}: works\n"), done.stdout

@@ -56,7 +56,7 @@ while True:
 """
 
 
-def make(folder: Path) -> Path:
+def make(directory: Path) -> Path:
     """Write the programs into this folder. Add it to PYTHONPATH and PATH."""
     programs = {
         # All other modules are the real ones.
@@ -67,11 +67,11 @@ def make(folder: Path) -> Path:
         "quorate/resource_host.py": WAIT,
     }
     for path, text in programs.items():
-        (folder / path).parent.mkdir(parents=True, exist_ok=True)
-        (folder / path).write_text(text)
-    (folder / "quorate_stand_in.py").write_text(QUORATE)
-    (folder / "listener.py").write_text(LISTENER)
+        (directory / path).parent.mkdir(parents=True, exist_ok=True)
+        (directory / path).write_text(text)
+    (directory / "quorate_stand_in.py").write_text(QUORATE)
+    (directory / "listener.py").write_text(LISTENER)
     sleep = shutil.which("sleep")
     assert sleep is not None
-    (folder / "etcd").symlink_to(sleep)
-    return folder
+    (directory / "etcd").symlink_to(sleep)
+    return directory

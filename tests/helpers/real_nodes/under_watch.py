@@ -82,7 +82,7 @@ class Cluster:
 
     def owners_since(self, since_s: float) -> list[str]:
         """Return the nodes that reported the group online since then, in this order."""
-        entries = failover_phases.read(self.lab.folder, since_s)
+        entries = failover_phases.read(self.lab.directory, since_s)
         return [e.machine for e in entries if e.event == "group online" and e.fields.get("group_name") == GROUP]
 
     def until_answering(self, *nodes: str) -> str:

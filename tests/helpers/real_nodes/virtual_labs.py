@@ -19,7 +19,7 @@ from typing import Any
 
 import pytest
 from promises import check_nothing_lost
-from real_nodes.made_labs import lab_folder
+from real_nodes.made_labs import lab_directory
 
 from quorate.lab import backends, qemu
 from quorate.lab.cluster import Lab
@@ -48,7 +48,7 @@ class Machines:
 
     def now_s(self) -> float:
         """Return the time on a clock that runs as fast as those of the machines."""
-        return boot_time_s() / self.slow + qemu.skipped_s(self.lab.folder)
+        return boot_time_s() / self.slow + qemu.skipped_s(self.lab.directory)
 
     def until(self, what: str, holds: Callable[[], object], limit_s: float = LIMIT_S, every_s: float = 1.0) -> None:
         """Wait until the condition is true. Fail after the limit."""
@@ -183,18 +183,18 @@ class Machines:
         self.attempt(number, "systemctl reboot")  # ssh can end before the command has answered
         self.until_booted_again(number, before)
 
-    def keep_logs(self, folder: Path) -> None:
+    def keep_logs(self, directory: Path) -> None:
         """Copy the console of each machine into a new folder, and also its logs if the machine answers."""
-        folder.mkdir(parents=True)
+        directory.mkdir(parents=True)
         for machine in self.lab.plan.node_machines:
-            shutil.copy(self.lab.folder / machine.name / qemu.CONSOLE_LOG, folder / f"{machine.name}.console")
+            shutil.copy(self.lab.directory / machine.name / qemu.CONSOLE_LOG, directory / f"{machine.name}.console")
             with contextlib.suppress(LabError, subprocess.TimeoutExpired):
                 script = "journalctl -o short-precise; find /var/log/quorate -type f -exec tail -vn +1 {} +"
-                (folder / f"{machine.name}.log").write_text(self.attempt(machine.number, script, limit_s=10).stdout)
+                (directory / f"{machine.name}.log").write_text(self.attempt(machine.number, script, limit_s=10).stdout)
 
     def disk_file(self, number: int, disk: str = "data1") -> Path:
         """Return the file on this computer that has the bytes of /dev/disk/by-id/virtio-`disk`."""
-        return qemu.disk_file(self.lab.folder / self.lab.machine(number).name, disk)
+        return qemu.disk_file(self.lab.directory / self.lab.machine(number).name, disk)
 
     def set_failing(self, number: int, disk: str = "data1", *, failing: bool) -> None:
         """Let every read and write of a data disk end with an error, or let the disk work again."""
@@ -207,14 +207,14 @@ class Machines:
 
     def set_link(self, number: int, network: str, *, up: bool) -> None:
         """Pull or plug a cable. Other than with `lab.cut`, the machine sees that the link is lost."""
-        qemu.ask(self.lab.folder / self.lab.machine(number).name, "set_link", name=network, up=up)
+        qemu.ask(self.lab.directory / self.lab.machine(number).name, "set_link", name=network, up=up)
 
 
 @contextlib.contextmanager
 def virtual_machines(count: int, *, disks_mib: Sequence[int] = ()) -> Iterator[Machines]:
     """Boot machines that have the package of this source tree, but no cluster. QUORATE_TEST_SLOW sets `slow`."""
     hardware = Hardware(disks_mib, int(os.environ.get("QUORATE_TEST_SLOW", "0")))
-    with lab_folder():
+    with lab_directory():
         machines = Machines(Lab.make("virtual", count, "wide", namespaces=True, console=False, hardware=hardware))
         try:
             yield machines

@@ -22,7 +22,7 @@ class Witness:
 
     def __init__(self, lab: Lab) -> None:
         self._lab = lab
-        self.root = lab.folder / "witness"
+        self.root = lab.directory / "witness"
         self.address = f"{lab.plan.block}.200"
         self._environment = {**os.environ, "QUORATE_ROOT": str(self.root)}
         self._process: subprocess.Popen[bytes] | None = None
@@ -35,7 +35,7 @@ class Witness:
 
     def start(self) -> None:
         command = [*python_module("quorate", "witness", "serve")]
-        with (self._lab.folder / "witness.log").open("ab") as log:
+        with (self._lab.directory / "witness.log").open("ab") as log:
             self._process = subprocess.Popen(
                 command, env=self._environment, stdout=log, stderr=log, start_new_session=True
             )
@@ -72,5 +72,5 @@ class Witness:
         return "".join(cluster["state"] for cluster in json.loads(done.stdout)["clusters"])
 
     @property
-    def folder(self) -> Path:
+    def directory(self) -> Path:
         return next((self.root / "var/lib/quorate-witness").glob("*/witness.json")).parent

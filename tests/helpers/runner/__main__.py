@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 import click
-from in_every_process.process_coverage import FOLDER
+from in_every_process.process_coverage import DIRECTORY
 from in_soak import SEED_VARIABLE
 from needs import Plan
 
@@ -222,14 +222,14 @@ def _settings(part: soak.Part, seed: int) -> tuple[tuple[str, ...], dict[str, st
 def _measure_coverage(run: Run, plan: Plan) -> None:
     """Measure the coverage of the tests without nodes. Then add all processes of the other tests, for the floors."""
     COVERAGE.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(prefix="quorate-coverage-") as folder:
-        data = Path(folder)
+    with tempfile.TemporaryDirectory(prefix="quorate-coverage-") as directory:
+        data = Path(directory)
         variables = {"COVERAGE_FILE": str(data / "worker")}
         run.tests("tests without root and etcd", WITHOUT_NODES, environment=variables, plugins=("runner.measuring",))
         alone = branch_coverage.measured(ROOT, [*data.iterdir()], COVERAGE / "without-nodes.txt")
         data.chmod(0o777)  # some processes of a node give up root
         options = (*WITH_NODES, "--timeout=900")
-        run.tests("tests with real nodes", options, plan.with_nodes, environment={FOLDER: folder}, as_root=True)
+        run.tests("tests with real nodes", options, plan.with_nodes, environment={DIRECTORY: directory}, as_root=True)
         together = branch_coverage.measured(ROOT, [*data.iterdir()], COVERAGE / "with-nodes.txt")
     floors = branch_coverage.read_floors(ROOT)
     run.say(f"\n   {'package':<14}   floor   without real nodes   with them")

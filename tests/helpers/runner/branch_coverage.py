@@ -22,8 +22,8 @@ def measured(root: Path, data: Sequence[Path], report: Path) -> dict[str, float]
     coverage.json_report(outfile=str(report.with_suffix(".json")))
     reached, existing, missing = Counter[str](), Counter[str](), list[str]()
     for name, figures in json.loads(report.with_suffix(".json").read_text())["files"].items():
-        package, is_folder, _ = name.rpartition("src/quorate/")[2].partition("/")
-        for row in (package, "all") if is_folder else ("all",):
+        package, is_directory, _ = name.rpartition("src/quorate/")[2].partition("/")
+        for row in (package, "all") if is_directory else ("all",):
             reached[row] += figures["summary"]["covered_lines"] + figures["summary"]["covered_branches"]
             existing[row] += figures["summary"]["num_statements"] + figures["summary"]["num_branches"]
         missing += [f"{name} {line}\n" for line in _not_reached(figures["functions"])]

@@ -197,16 +197,16 @@ def _free_port() -> int:
 
 
 @contextmanager
-def running_target(folder: Path) -> Iterator[Target]:
+def running_target(directory: Path) -> Iterator[Target]:
     """Run a target with one disk until the end of the block.
 
     This needs root, and tgt and libiscsi.
     """
-    disk, port = folder / "disk", _free_port()
+    disk, port = directory / "disk", _free_port()
     with disk.open("wb") as file:
         file.truncate(DISK_BYTES)
     control = str(port % 30000)  # the number of its control socket, which no other process on this machine uses
-    with (folder / "tgtd.log").open("wb") as log:
+    with (directory / "tgtd.log").open("wb") as log:
         daemon = subprocess.Popen(
             [
                 *("setpriv", "--pdeathsig", "KILL"),  # the daemon dies with the test
@@ -227,7 +227,7 @@ def running_target(folder: Path) -> Iterator[Target]:
         for _ in range(round(LIMIT_S / 0.02)):
             if admin("--op", "new", "--mode", "target", "--tid", "1", "-T", TARGET) == 0:
                 break
-            assert daemon.poll() is None, (folder / "tgtd.log").read_text()
+            assert daemon.poll() is None, (directory / "tgtd.log").read_text()
             tick.wait(0.02)
         else:
             raise AssertionError("tgtd takes no commands")

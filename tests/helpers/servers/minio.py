@@ -19,20 +19,20 @@ SECRET: Final = "secret-of-the-test"
 
 
 @contextlib.asynccontextmanager
-async def minio(folder: Path) -> AsyncIterator[list[str]]:
+async def minio(directory: Path) -> AsyncIterator[list[str]]:
     """Run a server with one bucket. Return the options of pgBackRest for it, without the path and the secret."""
     programs = await asyncio.to_thread(subprocess.check_output, [sys.executable, str(INSTALLER), "s3"], text=True)
-    (folder / "data/backups").mkdir(parents=True)
-    tls = certificates(folder)
-    (folder / "public.crt").symlink_to(tls.certificate)
-    (folder / "private.key").symlink_to(tls.key)
+    (directory / "data/backups").mkdir(parents=True)
+    tls = certificates(directory)
+    (directory / "public.crt").symlink_to(tls.certificate)
+    (directory / "private.key").symlink_to(tls.key)
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     variables = {"ROOT_USER": "quorate", "ROOT_PASSWORD": SECRET, "BROWSER": "off", "UPDATE": "off"}
     server = await asyncio.create_subprocess_exec(
-        *(f"{programs.strip()}/minio", "server", "--quiet", f"--address=127.0.0.1:{port}", f"--certs-dir={folder}"),
-        folder / "data",
-        env={"HOME": str(folder), **{f"MINIO_{name}": value for name, value in variables.items()}},
+        *(f"{programs.strip()}/minio", "server", "--quiet", f"--address=127.0.0.1:{port}", f"--certs-dir={directory}"),
+        directory / "data",
+        env={"HOME": str(directory), **{f"MINIO_{name}": value for name, value in variables.items()}},
     )
     try:
         async with asyncio.timeout(60), httpx2.AsyncClient(verify=client_context(tls), trust_env=False) as http:

@@ -97,28 +97,30 @@ def container_sas(key: str) -> str:
 
 
 @contextmanager
-def running_servers(folder: Path) -> Iterator[ObjectServers]:
+def running_servers(directory: Path) -> Iterator[ObjectServers]:
     """Run both servers until the end of the block. This needs the packages of `scripts/setup azurite`."""
     assert _AZURITE.exists(), "there is no Azurite: run scripts/setup azurite"
     with ExitStack() as stack:
-        s3 = stack.enter_context(_process(folder, "s3", sys.executable, str(Path(__file__).with_name("s3_program.py"))))
+        s3 = stack.enter_context(
+            _process(directory, "s3", sys.executable, str(Path(__file__).with_name("s3_program.py")))
+        )
         options = ("--inMemoryPersistence", "--skipApiVersionCheck", "--silent", "--blobPort", "0")
-        azurite = stack.enter_context(_process(folder, "azurite", "node", str(_AZURITE), *options))
-        azure = int(_wait(azurite, folder / "azurite.out", r"listens on http://127\.0\.0\.1:(\d+)"))
+        azurite = stack.enter_context(_process(directory, "azurite", "node", str(_AZURITE), *options))
+        azure = int(_wait(azurite, directory / "azurite.out", r"listens on http://127\.0\.0\.1:(\d+)"))
         _ask_azure(azure, "PUT", {"restype": "container"}).raise_for_status()
-        ports = json.loads(_wait(s3, folder / "s3.out", r"(\{.*\})\n"))
+        ports = json.loads(_wait(s3, directory / "s3.out", r"(\{.*\})\n"))
         httpx2.put(f"http://127.0.0.1:{ports['honest']}/{BUCKET}").raise_for_status()
         yield ObjectServers(ports, azure)
 
 
 @contextmanager
-def _process(folder: Path, name: str, *command: str) -> Iterator[subprocess.Popen[bytes]]:
-    with (folder / f"{name}.out").open("wb") as out:
+def _process(directory: Path, name: str, *command: str) -> Iterator[subprocess.Popen[bytes]]:
+    with (directory / f"{name}.out").open("wb") as out:
         process = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", *command],  # the server dies with the test
             stdout=out,
             stderr=subprocess.STDOUT,
-            cwd=folder,
+            cwd=directory,
             env={name: value for name, value in os.environ.items() if not name.startswith("AWS_")},
         )
     try:

@@ -23,11 +23,11 @@ SYSTEM: Final = "/redfish/v1/Systems/1"
 class Controller(HTTPServer):
     """The management controller of one machine, with the part of Redfish that switches it."""
 
-    def __init__(self, folder: Path, listener: socket.socket, switch_off: Callable[[], object]) -> None:
+    def __init__(self, directory: Path, listener: socket.socket, switch_off: Callable[[], object]) -> None:
         super().__init__(listener.getsockname(), Request, bind_and_activate=False)
         self.socket.close()
         self.switch_off = switch_off
-        files, tls = certificates(folder), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        files, tls = certificates(directory), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(files.certificate, files.key)
         self.socket = tls.wrap_socket(listener, server_side=True)
         self.password, self.power = "the password", "On"
@@ -77,10 +77,10 @@ class Request(BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def running_controller(
-    folder: Path, listener: socket.socket, switch_off: Callable[[], object] = lambda: None
+    directory: Path, listener: socket.socket, switch_off: Callable[[], object] = lambda: None
 ) -> Iterator[Controller]:
     """Answer on `listener` until the end of the block, and close it then."""
-    with Controller(folder, listener, switch_off) as server:
+    with Controller(directory, listener, switch_off) as server:
         thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
         try:

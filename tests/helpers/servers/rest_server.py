@@ -51,17 +51,17 @@ class Rest:
 
 
 @contextlib.asynccontextmanager
-async def rest_server(folder: Path) -> AsyncIterator[Rest]:
+async def rest_server(directory: Path) -> AsyncIterator[Rest]:
     """Run a server, for which Ann has a certificate of each role."""
-    async with faces_world(folder) as world:
+    async with faces_world(directory) as world:
         server = ApiServer()
-        tls = TlsPaths.in_folder(FilePaths(folder).pki)
-        problems = await server.start(world, folder / "service.sock", [("127.0.0.1", 0)], tls)
+        tls = TlsPaths.in_directory(FilePaths(directory).pki)
+        problems = await server.start(world, directory / "service.sock", [("127.0.0.1", 0)], tls)
         assert not problems
         for role in ("viewer", "operator", "administrator"):
-            await issue_client_certificate(world, folder / role, "ann", role)
+            await issue_client_certificate(world, directory / role, "ann", role)
         try:
-            yield Rest(world, server, folder)
+            yield Rest(world, server, directory)
         finally:
             await server.stop()
 

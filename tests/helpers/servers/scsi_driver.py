@@ -42,12 +42,12 @@ fcntl.ioctl = ioctl
 
 
 @contextmanager
-def scsi_driver(folder: Path) -> Iterator[Session]:
+def scsi_driver(directory: Path) -> Iterator[Session]:
     """Run the driver in a new folder until the end of the block. Return the session of one more machine."""
-    folder.mkdir()
-    (folder / "sitecustomize.py").write_text(_HOOK)
+    directory.mkdir()
+    (directory / "sitecustomize.py").write_text(_HOOK)
     sessions: dict[int, Session] = {}
-    with running_target(folder) as target:
+    with running_target(directory) as target:
 
         class Command(socketserver.StreamRequestHandler):
             @override
@@ -59,7 +59,7 @@ def scsi_driver(folder: Path) -> Iterator[Session]:
                 answer = session.receive(command, len(data)) if reads else session.send(command, data)
                 self.wfile.write(pickle.dumps((answer.status, answer.data, answer.sense_key, answer.sense_code)))
 
-        with socketserver.UnixStreamServer(str(folder / "socket"), Command) as server:
+        with socketserver.UnixStreamServer(str(directory / "socket"), Command) as server:
             serving = threading.Thread(target=server.serve_forever, args=(0.02,))
             serving.start()
             try:

@@ -18,7 +18,7 @@ from quorate.adapters.etcd.log_end import read_log_end
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode
-from quorate.node.etcd.member import archived_folders
+from quorate.node.etcd.member import archived_directories
 from quorate.node.etcd.member_age import BlockedMember, blocked_member_file, load_seen
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
@@ -49,7 +49,7 @@ def test_damaged_member_of_two_voters_is_rebuilt_and_no_lease_ends() -> None:
         lab.freeze(2, "etcd")
         os.truncate(data_file(data_of(lab, 2)), 8192)
         lab.kill(2, ["etcd"])
-        until("the damaged data are set aside", lambda: bool(archived_folders(data_of(lab, 2))), LIMIT_S)
+        until("the damaged data are set aside", lambda: bool(archived_directories(data_of(lab, 2))), LIMIT_S)
         until("changes work", lambda: bool(shown(lab, "group", "set", "kept", "description=x")), LIMIT_S)
         check_all_have(lab, "kept", 1, 2)
         quorate_output(lab, 1, "node", "rebuild-member", "node1", "--force", "--wait")

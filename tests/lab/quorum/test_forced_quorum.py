@@ -161,7 +161,7 @@ def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Sce
         backends.start(lab.backend, lab.machine(node), line, lab.recipe(lambda _: None).log(lab.machine(node)))
 
     def waiting() -> set[str]:
-        entries = failover_phases.read(lab.folder, began_s)
+        entries = failover_phases.read(lab.directory, began_s)
         return {entry.machine for entry in entries if "--prevent-quorum" in str(entry.fields.get("detail"))}
 
     def hear(nodes: str) -> bool:

@@ -40,7 +40,7 @@ def margin(lab: Lab, number: int) -> tuple[int, int]:
 
 def give_credentials(lab: Lab) -> None:
     for machine in lab.plan.node_machines:
-        settings = next((lab.folder / machine.name).rglob("node.toml"))
+        settings = next((lab.directory / machine.name).rglob("node.toml"))
         write_credentials(settings.with_name("light-witness.toml"))
 
 

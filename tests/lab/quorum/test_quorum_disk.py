@@ -126,7 +126,7 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
         cluster.disks.power_off(number)
     script = 'mount -o loop "$1" "$2" && rm -r "$2"/member/* && umount "$2"'
     subprocess.run(
-        ("unshare", "-m", "sh", "-c", script, "sh", cluster.lab.folder / f"{DISK}.disk", tmp_path), check=True
+        ("unshare", "-m", "sh", "-c", script, "sh", cluster.lab.directory / f"{DISK}.disk", tmp_path), check=True
     )
     cluster.lab.power_on(holder, PROGRAM)
     cluster.disks.attach(holder)

@@ -13,7 +13,7 @@ import pytest
 from real_nodes.made_labs import namespaced, seen_from_here
 
 from quorate.lab import backends
-from quorate.lab.plan import SHARED_FOLDER, LabError
+from quorate.lab.plan import SHARED_DIRECTORY, LabError
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.wire.backup_archive import read_archive
 
@@ -48,7 +48,7 @@ def voters_up(scenario: Scenario) -> int:
 
 @pytest.mark.soak
 def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Scenario) -> None:
-    shared = two.lab.folder / SHARED_FOLDER
+    shared = two.lab.directory / SHARED_DIRECTORY
     two.lab.power_off(2)
     two.until("node2 is missed", lambda: voters_up(two) == 2)
     older = shared.with_name("older")

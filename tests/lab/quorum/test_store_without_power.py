@@ -26,7 +26,7 @@ WRITES = 100
 
 def lose_power_during_writes(lab: Lab, *nodes: int) -> Path:
     """Switch nodes off while a client on the last of them writes, and on again. Return the record of the client."""
-    record = lab.folder / f"lost-{'-'.join(map(str, nodes))}"
+    record = lab.directory / f"lost-{'-'.join(map(str, nodes))}"
     words = (sys.executable, store_prober.__file__, str(record), str(10 * LIMIT_S))
     backends.start(lab.backend, lab.machine(nodes[-1]), words, record.with_suffix(".log"))
     until("the client writes", lambda: record.exists() and record.read_text().count("\n") > WRITES, LIMIT_S)

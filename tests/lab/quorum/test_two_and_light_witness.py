@@ -62,10 +62,10 @@ def whole(two: Scenario) -> Iterator[None]:
 
 def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, count: int = 50) -> str:
     """Start a client that writes without pause on a machine; return the path of its log of acknowledged writes."""
-    path = scenario.lab.folder / machine / f"{name}.txt"
+    path = scenario.lab.directory / machine / f"{name}.txt"
     line = python_module("real_nodes.store_prober", str(path), str(seconds))
     backends.start(
-        scenario.lab.backend, scenario.lab.machine(machine), line, scenario.lab.folder / machine / f"{name}.log"
+        scenario.lab.backend, scenario.lab.machine(machine), line, scenario.lab.directory / machine / f"{name}.log"
     )
     scenario.until("it writes", lambda: path.exists() and len(path.read_text().splitlines()) > count, 60.0)
     return str(path)
@@ -181,7 +181,7 @@ def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(t
 def test_clients_notice_nothing_when_a_node_stops_or_the_witness_changes(two: Scenario) -> None:
     """The other node stops cleanly and returns; then the light witness is removed and added again."""
     began_s = boot_time_s()
-    path = two.lab.plan.quorum_path(two.lab.folder)
+    path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(1, "node", "stop", "node2", "--wait")
     two.until("node1 alone votes", lambda: two.all_vote(1))
     two.lab.recipe(lambda _: None, PROGRAM).run(two.lab.machine(2))
@@ -213,5 +213,5 @@ def test_status_says_that_a_change_of_votes_waits_for_the_light_witness(two: Sce
 
     solve(Cluster(two), "vote_change_waits", connect, asked=coordinator)
     two.cli(1, "cluster", "set", "lease_ms=0")
-    path = two.lab.plan.quorum_path(two.lab.folder)
+    path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(1, "quorum", "set", "light_witness", "--share", path, "--wait", "--timeout", "30")

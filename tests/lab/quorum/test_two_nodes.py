@@ -17,7 +17,7 @@ from real_nodes.made_labs import group_names, namespaced
 from real_nodes.silences import check_survivor_keeps_its_program
 
 from quorate.lab import backends
-from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
 
@@ -121,7 +121,7 @@ def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario)
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
     shown = two.ask("quorum", "show")
     assert (shown["needed"], len(shown["voters"])) == (2, 2)  # type: ignore[arg-type]
-    path = two.lab.plan.quorum_path(two.lab.folder)
+    path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(2, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout", "50")
     shown = two.ask("quorum", "show")
     assert [voter["name"] for voter in shown["voters"] if voter["votes"]] == ["quorum resource"]  # type: ignore[attr-defined]
@@ -139,12 +139,12 @@ def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario)
 
 
 @pytest.mark.soak
-def test_new_empty_folder_can_have_the_name_of_a_former_quorum_storage(two: Scenario) -> None:
+def test_new_empty_directory_can_have_the_name_of_a_previous_quorum_storage(two: Scenario) -> None:
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
     two.until("the storage is given up", lambda: two.ask("quorum", "show")["path"] == "")
-    for part in (two.lab.folder / SHARED_FOLDER).iterdir():
+    for part in (two.lab.directory / SHARED_DIRECTORY).iterdir():
         shutil.rmtree(part) if part.is_dir() else part.unlink()
-    path = two.lab.plan.quorum_path(two.lab.folder)
+    path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(1, "quorum", "set", "node_and_disk_majority", "--directory", path, "--wait", "--timeout", "50")
     two.until("all three vote", lambda: two.all_vote(3), 40.0)
 
@@ -158,7 +158,7 @@ def test_invalid_quorum_settings_are_refused(two: Scenario) -> None:
 @pytest.mark.soak
 @pytest.mark.conformance("QU-05", "QU-13")
 def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -> None:
-    path = two.lab.plan.quorum_path(two.lab.folder)
+    path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(1, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout", "50")
     owner = holder(two)
     away = "node2" if owner == "node1" else "node1"
@@ -182,7 +182,7 @@ def freezing(two: Scenario, tmp_path: Path) -> Iterator[Callable[[str], str]]:
 
     A write to a frozen file system hangs, like a write to a file server that does not answer.
     """
-    shared, image = two.lab.folder / SHARED_FOLDER, tmp_path / "image"
+    shared, image = two.lab.directory / SHARED_DIRECTORY, tmp_path / "image"
     for node in (1, 2):
         two.lab.storage(node, present=False)
     two.until("nobody writes there any more", lambda: holder(two) == "", 20.0)

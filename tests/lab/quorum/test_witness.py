@@ -62,7 +62,7 @@ def test_a_machine_joins_as_a_witness_and_votes(lab: Lab, witness: Witness) -> N
     assert (silent.returncode, "witness_unreachable" in silent.stderr) == (2, True)
     joined = witness.run("join", token, "--address", witness.address, "--name", "third", "--port", "7422")
     assert joined.returncode == 0, joined.stderr
-    kept = {path.name for path in (witness.folder / "pki").iterdir()}
+    kept = {path.name for path in (witness.directory / "pki").iterdir()}
     assert kept == {"node.pem", "node.key", "node-ca.pem"}, "no secret of the cluster"
     witness.start()
     until("it waits", lambda: witness.state() == "waiting", LIMIT_S)
@@ -83,8 +83,8 @@ def test_witness_host_and_its_member_have_the_priority_of_a_node(witness: Witnes
 def test_a_witness_gets_new_keys_when_they_are_replaced(lab: Lab, witness: Witness) -> None:
     """The witness restarts when its turn comes, and the nodes accept it. The next test needs its vote."""
     quorate_output(lab, 1, "cluster", "replace-keys", "--wait", "--timeout", "60")
-    nodes = lab.folder / "node1/root/var/lib/quorate/pki/node-ca.pem"
-    own = witness.folder / "pki/node-ca.pem"
+    nodes = lab.directory / "node1/root/var/lib/quorate/pki/node-ca.pem"
+    own = witness.directory / "pki/node-ca.pem"
     until("the witness has the same keys as the nodes", lambda: own.read_text() == nodes.read_text(), LIMIT_S)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
 
@@ -118,25 +118,25 @@ def test_loss_of_the_idle_node_restarts_nothing_on_the_other(lab: Lab, witness: 
 def test_witness_that_lost_its_data_gets_a_new_member_and_votes_again(lab: Lab, witness: Witness) -> None:
     witness.stop()
     until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
-    former = next((witness.folder / "members").iterdir()).name
-    shutil.rmtree(witness.folder / "members")
+    former = next((witness.directory / "members").iterdir()).name
+    shutil.rmtree(witness.directory / "members")
     witness.start()
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
-    assert [path.name for path in (witness.folder / "members").iterdir()] != [former]
+    assert [path.name for path in (witness.directory / "members").iterdir()] != [former]
 
 
 @pytest.mark.soak
 def test_witness_that_stopped_before_its_new_member_had_data_gets_another_member(lab: Lab, witness: Witness) -> None:
     """The folder of the data exists then, but contains no log."""
     witness.stop()
-    (former,) = (path for path in (witness.folder / "members").iterdir() if not path.suffix)
+    (former,) = (path for path in (witness.directory / "members").iterdir() if not path.suffix)
     shutil.rmtree(former)
     former.mkdir(mode=0o700)
     began_s = boot_time_s()
     witness.start()
     until("it has a new member", lambda: not former.exists(), LIMIT_S)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
-    steps = [entry.fields for entry in failover_phases.read(lab.folder, began_s) if entry.event == "votes"]
+    steps = [entry.fields for entry in failover_phases.read(lab.directory, began_s) if entry.event == "votes"]
     removed = {step["detail"] for step in steps if step.get("step") == "Remove"}
     assert len(removed) == 1, "the report about the former member must not cost the new one its place"
 
@@ -147,14 +147,14 @@ def test_witness_with_a_disk_from_before_its_present_member_gets_a_new_member(la
     witness.stop()
     until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
     snapshot = shutil.copytree(witness.root, witness.root.with_name("snapshot"))
-    shutil.rmtree(witness.folder / "members")
+    shutil.rmtree(witness.directory / "members")
     witness.start()
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
     witness.stop()
     until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
     shutil.rmtree(witness.root)
     snapshot.rename(witness.root)
-    (removed,) = (path for path in (witness.folder / "members").iterdir() if not path.suffix)
+    (removed,) = (path for path in (witness.directory / "members").iterdir() if not path.suffix)
     witness.start()
     until("it has a new member", lambda: not removed.exists(), LIMIT_S)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
@@ -168,17 +168,17 @@ def test_witness_with_an_older_disk_does_not_vote_and_gets_a_new_member(lab: Lab
     shutil.copytree(witness.root, snapshot)
     witness.start()
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
-    seen = lab.folder / "node1/root/var/lib/quorate/seen-witness.json"
+    seen = lab.directory / "node1/root/var/lib/quorate/seen-witness.json"
     before = seen.read_bytes()
     until("node1 hears of newer data", lambda: seen.read_bytes() != before, LIMIT_S)
     witness.stop()
     shutil.rmtree(witness.root)
     snapshot.rename(witness.root)
-    (older,) = (path.name for path in (witness.folder / "members").iterdir() if not path.suffix)
+    (older,) = (path.name for path in (witness.directory / "members").iterdir() if not path.suffix)
     witness.start()
-    until("it has a new member", lambda: not (witness.folder / "members" / older).exists(), LIMIT_S)
+    until("it has a new member", lambda: not (witness.directory / "members" / older).exists(), LIMIT_S)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
-    log = (lab.folder / "witness.log").read_text()
+    log = (lab.directory / "witness.log").read_text()
     assert f"etcd member {older} does not run: its disk is older" in log
     assert f"etcd member {older} is running" not in log.rpartition("the witness host is running")[2]
 

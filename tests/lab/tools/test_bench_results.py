@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from all import BENCHMARKS, FOLDER, kept_commands, run, run_to_keep, stolen_percent
+from all import BENCHMARKS, DIRECTORY, kept_commands, run, run_to_keep, stolen_percent
 from comparison import Comparison, Run, compare, page, read, write
 from curves import picture
 from figures import LEFT_OUT, Figure
@@ -32,8 +32,8 @@ def test_only_a_figure_that_lost_more_than_chance_explains_is_clearly_worse() ->
 
 
 def test_figures_are_compared_with_the_newest_run_of_the_same_machine_and_options(tmp_path: Path) -> None:
-    folder = tmp_path / "results"
-    assert read(folder) == []
+    directory = tmp_path / "results"
+    assert read(directory) == []
     assert compare(MOVE, "outages", "here", []) == Comparison(MOVE)
     runs = [
         kept("2026-12-01T10:00:00Z", 10.0),
@@ -42,10 +42,10 @@ def test_figures_are_compared_with_the_newest_run_of_the_same_machine_and_option
         kept("2026-12-04T10:00:00Z", 40.0, machine="there"),
     ]
     for one in runs:
-        write(folder, one)
-    assert read(folder) == runs[::-1]
-    assert compare(MOVE, "outages", "here", read(folder)) == Comparison(MOVE, 20.0)
-    assert compare(MOVE, "outages --runs 3", "here", read(folder)) == Comparison(MOVE, 40.0, "other machine")
+        write(directory, one)
+    assert read(directory) == runs[::-1]
+    assert compare(MOVE, "outages", "here", read(directory)) == Comparison(MOVE, 20.0)
+    assert compare(MOVE, "outages --runs 3", "here", read(directory)) == Comparison(MOVE, 40.0, "other machine")
 
 
 def test_table_has_targets_in_words_and_ends_with_what_got_worse_and_what_failed() -> None:
@@ -78,7 +78,7 @@ def test_benchmark_reports_its_figures_even_if_it_fails_or_takes_too_long(
     program = f"""
         import sys, time
         from pathlib import Path
-        sys.path.insert(0, {str(FOLDER)!r})
+        sys.path.insert(0, {str(DIRECTORY)!r})
         from figures import exit_status, report
         try:
             report("move", 70, "ms", 60)
@@ -106,7 +106,7 @@ def test_figure_of_another_program_is_shown_below_the_same_figure_of_quorate() -
 def test_benchmark_of_a_program_that_is_not_installed_is_left_out(tmp_path: Path, name: str) -> None:
     program = f"""
         import runpy, shutil, sys
-        sys.path.insert(0, {str(FOLDER)!r})
+        sys.path.insert(0, {str(DIRECTORY)!r})
         shutil.which = lambda *_, **__: None
         runpy.run_module({name!r}, run_name="__main__")
     """
@@ -145,5 +145,5 @@ def test_curve_has_the_newest_value_of_each_size() -> None:
 
 
 def test_every_benchmark_is_run() -> None:
-    programs = {path.stem for path in FOLDER.glob("*.py") if '__name__ == "__main__"' in path.read_text()}
+    programs = {path.stem for path in DIRECTORY.glob("*.py") if '__name__ == "__main__"' in path.read_text()}
     assert programs - {"all"} == {one.name for one in BENCHMARKS}

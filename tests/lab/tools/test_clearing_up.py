@@ -14,13 +14,13 @@ from pathlib import Path
 import pytest
 from in_soak import first
 from real_nodes import stand_ins
-from user_folders import Folders
+from user_folders import Directories
 
 from quorate.lab import backends, cgroup
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.ledger import Ledger, Process
 from quorate.lab.loopback import Loopback
-from quorate.lab.plan import FOLDER_ENVIRONMENT, LabError, Machine
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT, LabError, Machine
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
 
@@ -28,29 +28,29 @@ QUORATE = (sys.executable, "-c", "from quorate.cli.main import main; main(prog_n
 
 
 @pytest.fixture
-def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    folder = tmp_path / "lab"
-    monkeypatch.setenv(FOLDER_ENVIRONMENT, str(folder))
-    yield folder
+def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    directory = tmp_path / "lab"
+    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(directory))
+    yield directory
     with contextlib.suppress(LabError):
-        clear(folder)
+        clear(directory)
 
 
 def quorate(*words: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run((*QUORATE, "lab", *words), capture_output=True, text=True, check=False)
 
 
-def left_behind(folder: Path) -> list[str]:
+def left_behind(directory: Path) -> list[str]:
     """Return everything that is left of the lab in this folder. Its processes have the folder in their environment."""
-    mark = f"{FOLDER_ENVIRONMENT}={folder}".encode()
-    found = [str(folder)] if folder.exists() else []
+    mark = f"{DIRECTORY_ENVIRONMENT}={directory}".encode()
+    found = [str(directory)] if directory.exists() else []
     for entry in Path("/proc").iterdir():
         with contextlib.suppress(OSError):
             others = entry.name.isdigit() and int(entry.name) != os.getpid()
             if others and mark in (entry / "environ").read_bytes():
                 found.append(f"{entry.name}: {(entry / 'cmdline').read_bytes()!r}")
     files = subprocess.check_output(("losetup", "--list", "--noheadings", "--output", "BACK-FILE"), text=True)
-    found += [file for file in files.splitlines() if file.startswith(f"{folder}/")]
+    found += [file for file in files.splitlines() if file.startswith(f"{directory}/")]
     root = cgroup.find_root()
     assert root is not None
     return found + [str(group) for group in root.glob("quorate-lab-interrupted-*")]
@@ -60,7 +60,7 @@ def left_behind(folder: Path) -> list[str]:
 @pytest.mark.parametrize("lines", first(2, [3, 8, 1, 5, 7]))
 @pytest.mark.parametrize("number", first(1, [signal.SIGKILL, signal.SIGINT]))
 def test_interrupted_creation_of_a_lab_can_be_removed_completely(
-    folder: Path, lines: int, number: signal.Signals
+    directory: Path, lines: int, number: signal.Signals
 ) -> None:
     """The command is interrupted when its ledger has this many lines: long before the four nodes exist."""
     making = subprocess.Popen(
@@ -72,7 +72,7 @@ def test_interrupted_creation_of_a_lab_can_be_removed_completely(
     tick = threading.Event()
     while making.poll() is None:
         with contextlib.suppress(FileNotFoundError):
-            if (folder / "ledger").read_text().count("\n") >= lines:
+            if (directory / "ledger").read_text().count("\n") >= lines:
                 break
         tick.wait(0.001)
     making.send_signal(number)
@@ -81,7 +81,7 @@ def test_interrupted_creation_of_a_lab_can_be_removed_completely(
     if number is signal.SIGKILL:
         done = quorate("down", "--name", "interrupted")
         assert done.returncode == 0, done.stderr
-    assert left_behind(folder) == []
+    assert left_behind(directory) == []
 
 
 @pytest.mark.root
@@ -108,7 +108,7 @@ def test_a_control_group_is_removed_although_processes_still_join_it() -> None:
 
 
 @pytest.mark.root
-def test_lab_can_be_created_used_and_removed_on_the_command_line(folder: Path) -> None:
+def test_lab_can_be_created_used_and_removed_on_the_command_line(directory: Path) -> None:
     up = quorate("up", "--nodes", "1", "--name", "interrupted", "--bare")
     assert up.returncode == 0, up.stderr
     assert quorate("exec", "1", "--", "sh", "-c", "exit 7").returncode == 7
@@ -117,17 +117,17 @@ def test_lab_can_be_created_used_and_removed_on_the_command_line(folder: Path) -
     assert "there is already a lab" in again.stderr
     assert "node1    on      a=10.77.1.1" in quorate("status").stdout
     assert quorate("down").returncode == 0
-    assert left_behind(folder) == []
+    assert left_behind(directory) == []
     assert "there is no lab" in quorate("status").stderr
     assert "there was no lab" in quorate("down").stdout
 
 
-def test_folder_that_is_not_a_lab_is_not_deleted(folder: Path) -> None:
-    folder.mkdir()
-    (folder / "letters").write_text("precious")
+def test_directory_that_is_not_a_lab_is_not_deleted(directory: Path) -> None:
+    directory.mkdir()
+    (directory / "letters").write_text("precious")
     with pytest.raises(LabError, match="nothing was deleted"):
-        clear(folder)
-    assert (folder / "letters").read_text() == "precious"
+        clear(directory)
+    assert (directory / "letters").read_text() == "precious"
 
 
 def test_later_process_with_the_same_process_id_is_not_killed(tmp_path: Path) -> None:
@@ -178,7 +178,7 @@ def test_unreadable_control_group_does_not_count_as_empty(tmp_path: Path) -> Non
         cgroup.kill(tmp_path)
 
 
-def test_lab_without_root_uses_folders_and_loopback_addresses(folder: Path, tmp_path: Path) -> None:
+def test_lab_without_root_uses_directories_and_loopback_addresses(directory: Path, tmp_path: Path) -> None:
     """A smoke test: start, find, pause and end a process."""
     programs = stand_ins.make(tmp_path / "programs")
     lab = Lab.make("plain", 2, "fast", namespaces=False)
@@ -197,25 +197,25 @@ def test_lab_without_root_uses_folders_and_loopback_addresses(folder: Path, tmp_
     with pytest.raises(LabError, match="no connections to cut"):
         lab.cut(1, 2)
     shown = backends.run(lab.backend, machine, ("sh", "-c", "echo $QUORATE_ROOT"), capture=True)
-    assert shown.stdout.strip() == str(folder / "node1/root")
+    assert shown.stdout.strip() == str(directory / "node1/root")
     lab.power_off(1)
     assert lab.backend.processes(machine) == []
     backends.start(lab.backend, lab.machine(2), ("sleep", "1000"), tmp_path / "log")
-    clear(folder)
+    clear(directory)
     assert lab.backend.processes(lab.machine(2)) == []
-    assert not folder.exists()
+    assert not directory.exists()
 
 
 @pytest.mark.root
-def test_lab_in_a_folder_that_another_user_can_replace_is_neither_created_nor_used(
-    folders: Folders, monkeypatch: pytest.MonkeyPatch
+def test_lab_in_a_directory_that_another_user_can_replace_is_neither_created_nor_used(
+    directories: Directories, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The user could name his own process in the folder, and root ran commands in the namespaces of this process."""
-    folder = folders.users / "lab"
-    monkeypatch.setenv(FOLDER_ENVIRONMENT, str(folder))
+    directory = directories.users / "lab"
+    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(directory))
     with pytest.raises(LabError, match="another user can replace it"):
         Lab.make("other", 1, "fast", namespaces=True)
-    assert not folder.exists()
-    folder.mkdir()
+    assert not directory.exists()
+    directory.mkdir()
     with pytest.raises(LabError, match="another user can replace it"):
         Lab.find("other")

@@ -14,7 +14,7 @@ from real_nodes.made_labs import sync_disk
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.resources.postgresql import older_copy
 from quorate.resources.postgresql import server as postgresql
 from quorate.resources.redis import server as redis
@@ -44,7 +44,7 @@ CASES = {
     ),
     "record of a witness host that has left": (
         "mkdir cluster; touch cluster/witness.json",
-        python("node.witness.files", "archive_folder(module.WitnessFolder(Path('cluster')))"),
+        python("node.witness.files", "archive_directory(module.WitnessDirectory(Path('cluster')))"),
         "test ! -e cluster",
     ),
     "settings of ALTER SYSTEM": (f"mkdir pg_wal; echo own >{AUTO}", f"{START}; sync .", f"grep own {AUTO}"),
@@ -65,20 +65,20 @@ CASES = {
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    folder = tmp_path_factory.mktemp("lab") / "lab"
+    directory = tmp_path_factory.mktemp("lab") / "lab"
     with pytest.MonkeyPatch.context() as environment:
-        environment.setenv(FOLDER_ENVIRONMENT, str(folder))
+        environment.setenv(DIRECTORY_ENVIRONMENT, str(directory))
         try:
             yield Lab.make("lasting", 1, "default", namespaces=True)
         finally:
-            clear(folder)
+            clear(directory)
 
 
 @pytest.mark.parametrize("case", CASES)
 def test_change_of_a_file_survives_a_power_loss(lab: Lab, case: str) -> None:
     def run(command: str) -> None:
-        folder = shlex.quote(f"/var/lib/quorate/{case}")
-        words = ("sh", "-ec", f"mkdir -p {folder}; cd {folder}; {command}")
+        directory = shlex.quote(f"/var/lib/quorate/{case}")
+        words = ("sh", "-ec", f"mkdir -p {directory}; cd {directory}; {command}")
         done = backends.run(lab.backend, lab.machine(1), words, limit_s=60.0, capture=True)
         assert done.returncode == 0, done.stderr
 

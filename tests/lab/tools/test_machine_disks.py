@@ -11,7 +11,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.shared_disks import SharedDisks, path
 
 pytestmark = pytest.mark.root
@@ -27,8 +27,8 @@ READ = 'for file in *; do [ -d "$file" ] || echo "$file: $(cat "$file")"; done'
 
 
 @pytest.fixture
-def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    monkeypatch.setenv(FOLDER_ENVIRONMENT, str(tmp_path / "lab"))
+def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "lab"))
     yield tmp_path / "lab"
     clear(tmp_path / "lab")
 
@@ -39,27 +39,27 @@ def shell(lab: Lab, script: str) -> str:
     return done.stdout
 
 
-def loop_devices(folder: Path) -> list[str]:
+def loop_devices(directory: Path) -> list[str]:
     listed = subprocess.check_output(("losetup", "--list", "--noheadings", "--output", "BACK-FILE"), text=True)
-    return [line for line in listed.splitlines() if line.startswith(f"{folder}/")]
+    return [line for line in listed.splitlines() if line.startswith(f"{directory}/")]
 
 
 @pytest.mark.parametrize(
     ("systemd", "place"),
     [(False, "/var/lib/quorate"), pytest.param(True, "/srv/test", marks=pytest.mark.soak)],
 )
-def test_power_loss_keeps_synced_data_and_loses_the_rest(folder: Path, systemd: bool, place: str) -> None:
+def test_power_loss_keeps_synced_data_and_loses_the_rest(directory: Path, systemd: bool, place: str) -> None:
     lab = Lab.make("disk", 1, "default", namespaces=True, systemd=systemd)
     if systemd:  # its journal would sync the last name
         shell(lab, "kill -STOP $(systemctl show --value -p MainPID systemd-journald)")
     shell(lab, f"mkdir -p {place} /var/log/quorate; cd {place}; {WRITE} echo last >/var/log/quorate/test.log")
     lab.power_off(1)
-    assert systemd or (folder / "node1/log/test.log").read_text() == "last\n"
+    assert systemd or (directory / "node1/log/test.log").read_text() == "last\n"
     lab.power_on(1, None)
     assert shell(lab, f"cd {place}; {READ}") == AFTERWARDS
 
 
-def test_power_loss_drops_unsynced_data_of_a_shared_disk(folder: Path) -> None:
+def test_power_loss_drops_unsynced_data_of_a_shared_disk(directory: Path) -> None:
     lab = Lab.make("disk", 1, "default", namespaces=True)
     disks, mount = SharedDisks(lab, ["one"]), f"mount --mkdir -o commit=600 {path('one')} /run/one; cd /run/one"
     disks.attach(1)
@@ -68,19 +68,19 @@ def test_power_loss_drops_unsynced_data_of_a_shared_disk(folder: Path) -> None:
     lab.power_on(1, None)
     disks.attach(1)
     assert shell(lab, f"{mount}; {READ}") == AFTERWARDS
-    clear(folder)
-    until("no loop device is left", lambda: not loop_devices(folder))
+    clear(directory)
+    until("no loop device is left", lambda: not loop_devices(directory))
 
 
 def test_disks_end_with_their_lab_although_a_later_lab_still_runs(
-    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    directory: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Lab.make("first", 1, "default", namespaces=True)
-    assert loop_devices(folder)
-    monkeypatch.setenv(FOLDER_ENVIRONMENT, str(tmp_path / "later"))
+    assert loop_devices(directory)
+    monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "later"))
     later = Lab.make("later", 1, "default", namespaces=True)
     try:
-        clear(folder)
-        until("no loop device is left", lambda: not loop_devices(folder))
+        clear(directory)
+        until("no loop device is left", lambda: not loop_devices(directory))
     finally:
-        clear(later.folder)
+        clear(later.directory)

@@ -18,7 +18,7 @@ from quorate.lab.backends import is_stopped
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.ledger import Process
 from quorate.lab.outages import both_active, outages, read
-from quorate.lab.plan import FOLDER_ENVIRONMENT, LabError
+from quorate.lab.plan import DIRECTORY_ENVIRONMENT, LabError
 from quorate.lab.probes.probing import probing
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
@@ -43,10 +43,10 @@ s.recvfrom(99)
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """Three nodes without Quorate, and a client. Simple test programs replace the real ones."""
-    folder = tmp_path_factory.mktemp("lab") / "lab"
+    directory = tmp_path_factory.mktemp("lab") / "lab"
     programs = stand_ins.make(tmp_path_factory.mktemp("programs"))
     with pytest.MonkeyPatch.context() as environment:
-        environment.setenv(FOLDER_ENVIRONMENT, str(folder))
+        environment.setenv(DIRECTORY_ENVIRONMENT, str(directory))
         environment.setenv("PYTHONPATH", str(programs))
         environment.setenv("PATH", f"{programs}:{os.environ['PATH']}")
         made = Lab.make("test", 3, "fast", namespaces=True)
@@ -55,7 +55,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
                 listen(made, number)
             yield made
         finally:
-            clear(folder)
+            clear(directory)
 
 
 @pytest.fixture(autouse=True)
@@ -82,7 +82,7 @@ def listen(lab: Lab, number: int) -> None:
 
 def start(lab: Lab, number: int, *words: str) -> None:
     machine = lab.machine(number)
-    backends.start(lab.backend, machine, words, lab.folder / machine.name / "test.log")
+    backends.start(lab.backend, machine, words, lab.directory / machine.name / "test.log")
 
 
 def inside(lab: Lab, machine: str | int, *words: str) -> subprocess.CompletedProcess[str]:
@@ -123,7 +123,7 @@ def test_lab_machines_are_isolated_and_connected_by_three_networks(lab: Lab) -> 
     assert len(pids) < 10, "a machine sees its own processes"
 
 
-def test_each_lab_machine_has_its_own_folders_and_a_reboot_clears_only_run(lab: Lab) -> None:
+def test_each_lab_machine_has_its_own_directories_and_a_reboot_clears_only_run(lab: Lab) -> None:
     before = Path("/etc/quorate").exists()
     inside(lab, 1, "sh", "-c", "echo here >/etc/quorate/x; echo kept >/var/lib/quorate/x; echo gone >/run/quorate/x")
     assert seen_from_here(lab, 1, "/etc/quorate/x").read_text() == "here\n"
@@ -155,12 +155,12 @@ def test_one_way_cut_blocks_packets_in_only_one_direction(lab: Lab) -> None:
     assert inside(lab, 1, sys.executable, "-S", "-c", DATAGRAM, "10.77.1.2", "first").returncode == 0
     lab.cut(2, 1, one_way=True)
     assert inside(lab, 1, sys.executable, "-S", "-c", DATAGRAM, "10.77.1.2", "unanswered").returncode != 0
-    assert "unanswered" in (lab.folder / "node2/log/heard").read_text()
+    assert "unanswered" in (lab.directory / "node2/log/heard").read_text()
     lab.heal()
     assert hears_again(lab, 1, "10.77.1.2") == "node2"
     lab.cut(1, 2, one_way=True)
     assert inside(lab, 1, sys.executable, "-S", "-c", DATAGRAM, "10.77.1.2", "not_heard").returncode != 0
-    assert "not_heard" not in (lab.folder / "node2/log/heard").read_text()
+    assert "not_heard" not in (lab.directory / "node2/log/heard").read_text()
 
 
 def test_machine_can_be_cut_from_all_other_nodes_and_still_reach_clients(lab: Lab) -> None:
@@ -287,7 +287,7 @@ def test_lab_adds_no_links_and_no_mounts_to_the_host(lab: Lab) -> None:
     links = subprocess.run(["ip", "-o", "link"], capture_output=True, text=True, check=True).stdout
     assert "node1" not in links
     assert "bridge-a" not in links
-    assert str(lab.folder) not in Path("/proc/self/mounts").read_text()
+    assert str(lab.directory) not in Path("/proc/self/mounts").read_text()
     assert cgroup.find_root() is not None
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 from real_nodes.beacons import Report, late_reports
-from real_nodes.made_labs import lab_folder, on_loopback
+from real_nodes.made_labs import lab_directory, on_loopback
 
 from quorate.cli.commands.failover_tests.lab import lab
 from quorate.lab import qemu
@@ -21,16 +21,16 @@ EMULATED = Hardware(disks_mib=[16], slow=6, is_emulated=True)
 PLAN = Plan("test", 2, "wide", "word", namespaces=True, systemd=True, hardware=EMULATED)
 
 
-def _command(folder: Path, hardware: Hardware = EMULATED, now_s: float = 0.0) -> str:
-    return " ".join(qemu.command(folder, PLAN.machine("1"), hardware, (), now_s))
+def _command(directory: Path, hardware: Hardware = EMULATED, now_s: float = 0.0) -> str:
+    return " ".join(qemu.command(directory, PLAN.machine("1"), hardware, (), now_s))
 
 
 @pytest.fixture
 def own() -> Iterator[Path]:
     """Return the folder of machine 1. Its path is short enough for a socket."""
-    with lab_folder() as folder:
-        folder.with_name("node1").mkdir()
-        yield folder.with_name("node1")
+    with lab_directory() as directory:
+        directory.with_name("node1").mkdir()
+        yield directory.with_name("node1")
 
 
 def test_next_command_finds_the_same_hardware(tmp_path: Path) -> None:
@@ -85,7 +85,7 @@ def test_faults_of_virtual_machines_are_refused_in_other_labs(words: str) -> Non
         CliRunner().invoke(lab, words, catch_exceptions=False)
 
 
-def test_virtual_machines_need_namespaces_and_have_no_shared_folder() -> None:
+def test_virtual_machines_need_namespaces_and_have_no_shared_directory() -> None:
     with pytest.raises(LabError, match="has no virtual machines"):
         Plan("test", 2, "wide", "word", namespaces=False, hardware=EMULATED)
     with pytest.raises(LabError, match="has no shared directory"):

@@ -40,7 +40,7 @@ def test_machines_and_the_test_skip_the_same_idle_time(machines: Machines) -> No
     machines.run(1, "sleep 10")
     durations = [clock() - begin for clock, begin in zip(clocks[::-1], begins[::-1], strict=True)]
     assert all(inner <= outer + UPTIME_STEP_S for inner, outer in pairwise([10, *durations])), durations
-    assert machines.slow == 1 or qemu.skipped_s(machines.lab.folder)
+    assert machines.slow == 1 or qemu.skipped_s(machines.lab.directory)
 
 
 def test_cut_delay_and_loss_concern_only_the_chosen_network(machines: Machines) -> None:

@@ -65,8 +65,8 @@ def test_groups_on_drbd_and_iscsi_survive_an_outage_of_ten_seconds(disk: Written
     machines, owner = disk.machines, disk.until_protected()
     add_shared(beacons, owner)
     checked = {"files/writer": "/srv/data", "shared/server": "/srv/shared"}
-    for resource, folder in checked.items():  # one write that waits for 4 s would fail this check
-        check = f"health_check=command:/bin/dd if=/dev/zero of={folder}/lost+found/check count=1 conv=fsync"
+    for resource, directory in checked.items():  # one write that waits for 4 s would fail this check
+        check = f"health_check=command:/bin/dd if=/dev/zero of={directory}/lost+found/check count=1 conv=fsync"
         hasty = ("health_check_interval_ms=1000", "health_check_timeout_ms=4000", "health_check_failures=1")
         machines.quorate("resource", "set", resource, check, "health_check_user=root", *hasty)
     first = beacons.until_on("shared", owner)

@@ -92,8 +92,8 @@ async def test_only_a_new_exit_of_etcd_shows_damage_and_the_damaged_files_are_ke
     context, now = GivenContext(nodes=PAIR, root=tmp_path, settings=SETTINGS), [0.0]
     age = MemberAge(context, no, listed)
     member, log = member_of(context, age), context.file_paths.log / "etcd.log"
-    for folder in (member.data_dir, log.parent):
-        folder.mkdir(parents=True)
+    for directory in (member.data_dir, log.parent):
+        directory.mkdir(parents=True)
     health = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: now[0])
     for exits in (1, 1, 2):
         log.write_text(exits * CRC)

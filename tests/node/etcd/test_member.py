@@ -19,7 +19,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, Position
 from quorate.node.config.identity import write_file
 from quorate.node.config.settings import Settings
-from quorate.node.etcd.member import LocalMember, archive_folder, member_name
+from quorate.node.etcd.member import LocalMember, archive_directory, member_name
 from quorate.runtime.overriding import override
 from quorate.wire.sentinel_channel import RunProcess
 
@@ -94,7 +94,7 @@ async def test_member_without_data_is_not_started_if_the_cluster_has_other_nodes
     assert keeper.started == []
 
 
-async def test_lost_data_folder_is_reported_and_no_new_database_is_started(
+async def test_lost_data_directory_is_reported_and_no_new_database_is_started(
     keeper: Keeper, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """A single voting node looks like the first node of a new cluster. A new database would lose all data."""
@@ -123,16 +123,16 @@ async def test_node_continues_to_its_pending_vote_although_enough_nodes_vote(
     assert "no vote yet" in await going(keeper, capsys)
 
 
-def test_only_the_newest_folders_of_removed_voting_members_are_kept(tmp_path: Path) -> None:
+def test_only_the_newest_directories_of_removed_voting_members_are_kept(tmp_path: Path) -> None:
     """A machine behind a firewall once joined and left every four seconds, and each time left a folder behind."""
-    folder, never_voted = tmp_path / "node-4", tmp_path / "node-4.never-voted"
+    directory, never_voted = tmp_path / "node-4", tmp_path / "node-4.never-voted"
     for number in range(12):
-        folder.mkdir()
-        (folder / "data").write_text(str(number))
+        directory.mkdir()
+        (directory / "data").write_text(str(number))
         if number % 2:
             never_voted.touch()
-        archive_folder(folder, never_voted)
-        assert not folder.exists()
+        archive_directory(directory, never_voted)
+        assert not directory.exists()
         assert not never_voted.exists()
     kept = sorted(int((path / "data").read_text()) for path in tmp_path.iterdir())
     assert kept == [6, 8, 10], "the newest of those that voted"

@@ -30,9 +30,9 @@ COMMANDS = {
 }
 
 
-def etcd_of(release: str, folder: Path) -> Path:
+def etcd_of(release: str, directory: Path) -> Path:
     """Make a program that reports this release of etcd as its version, and return its path."""
-    program = folder / "etcd"
+    program = directory / "etcd"
     program.write_text(f"#!/bin/sh\necho etcd Version: {release}\necho Git SHA: abc\n")
     program.chmod(0o755)
     return program

@@ -19,30 +19,30 @@ from quorate.node.keys import key_files
 
 
 @pytest.fixture
-def folder(tmp_path: Path) -> Path:
+def directory(tmp_path: Path) -> Path:
     """Make the keys of a node in a new cluster, and return their folder."""
     file_paths = FilePaths(tmp_path)
     make_pki(file_paths)
     return file_paths.pki
 
 
-def states(folder: Path) -> list[NodeKeys]:
+def states(directory: Path) -> list[NodeKeys]:
     """Return the keys before a replacement, and after each of its steps."""
-    held = key_files.read_keys(folder)
+    held = key_files.read_keys(directory)
     accepted = key_files.accept(held, key_files.make_keys("c", 2))
     sent = key_files.send(accepted)
     return [held, accepted, sent, key_files.refuse(sent)]
 
 
-def understands(folder: Path, server: NodeKeys, client: NodeKeys) -> bool:
+def understands(directory: Path, server: NodeKeys, client: NodeKeys) -> bool:
     """Return True if two members of the database with these keys accept each other's certificates."""
     for number, held in ((1, server), (2, client)):
-        place = folder / str(number)
+        place = directory / str(number)
         place.mkdir(exist_ok=True)
-        (place / key_names.NODE_KEY).write_bytes((folder / key_names.NODE_KEY).read_bytes())
+        (place / key_names.NODE_KEY).write_bytes((directory / key_names.NODE_KEY).read_bytes())
         key_files.write_keys(place, held, node_spec(number))
     contexts = [ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), ssl.create_default_context()]
-    for context, place in zip(contexts, (folder / "1", folder / "2"), strict=True):
+    for context, place in zip(contexts, (directory / "1", directory / "2"), strict=True):
         context.load_verify_locations(place / key_names.NODE_CA)
         context.load_cert_chain(place / key_names.NODE, place / key_names.NODE_KEY)
         context.verify_mode = ssl.CERT_REQUIRED
@@ -69,58 +69,60 @@ def shakes_hands(server: ssl.SSLContext, client: ssl.SSLContext) -> bool:
     return all(finished)
 
 
-def test_nodes_accept_each_other_if_their_keys_are_one_replacement_step_apart(folder: Path) -> None:
-    for before, after in itertools.pairwise(states(folder)):
-        assert understands(folder, before, after)
-        assert understands(folder, after, before)
+def test_nodes_accept_each_other_if_their_keys_are_one_replacement_step_apart(directory: Path) -> None:
+    for before, after in itertools.pairwise(states(directory)):
+        assert understands(directory, before, after)
+        assert understands(directory, after, before)
         used = bytes.fromhex(after.heartbeat_keys)[: key_names.HEARTBEAT_KEY_BYTES]
         assert used in bytes.fromhex(before.heartbeat_keys)
         assert before.secret_keys.splitlines()[-1] in after.secret_keys
 
 
-def test_node_with_only_the_old_keys_is_refused_after_the_last_step(folder: Path) -> None:
+def test_node_with_only_the_old_keys_is_refused_after_the_last_step(directory: Path) -> None:
     """An evicted node can still sign certificates with the old authority, but no node accepts them."""
-    old, *_, new = states(folder)
-    assert not understands(folder, new, old)
+    old, *_, new = states(directory)
+    assert not understands(directory, new, old)
     assert bytes.fromhex(old.heartbeat_keys) not in bytes.fromhex(new.heartbeat_keys)
 
 
-def write_files(folder: Path, *parts: Iterable[tuple[str, bytes]]) -> None:
+def write_files(directory: Path, *parts: Iterable[tuple[str, bytes]]) -> None:
     """Write these files one after the other, as a node does. A later file replaces an earlier one."""
     for name, content in itertools.chain(*parts):
-        (folder / name).write_bytes(content)
+        (directory / name).write_bytes(content)
 
 
-def user_connects(certificate: bytes, key: bytes, folder: Path) -> bool:
+def user_connects(certificate: bytes, key: bytes, directory: Path) -> bool:
     """Return True if the API of a node with these files accepts a user's certificate."""
-    (folder / "user.pem").write_bytes(certificate)
-    (folder / "user.key").write_bytes(key)
+    (directory / "user.pem").write_bytes(certificate)
+    (directory / "user.key").write_bytes(key)
     client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     client.check_hostname, client.verify_mode = False, ssl.CERT_NONE  # clients compare the node's public key instead
-    client.load_cert_chain(folder / "user.pem", folder / "user.key")
-    return shakes_hands(server_context(TlsPaths.in_folder(folder)), client)
+    client.load_cert_chain(directory / "user.pem", directory / "user.key")
+    return shakes_hands(server_context(TlsPaths.in_directory(directory)), client)
 
 
-def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash(folder: Path) -> None:
+def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash(directory: Path) -> None:
     """A crash can interrupt a step between any two files. Other nodes can be one step ahead or behind."""
     key = pki.make_key()
     request = pki.make_request(key, "ann")
     issued: dict[pki.Issued, bytes] = {}
-    for earlier, later in itertools.pairwise(states(folder)):
+    for earlier, later in itertools.pairwise(states(directory)):
         before, after = list(key_files.key_files(earlier).items()), list(key_files.key_files(later).items())
         for count in range(len(after) + 1):
-            write_files(folder, before, after[:count])
-            signs = pki.read_authority(folder, key_names.USER_CA, key_names.USER_CA_KEY)
+            write_files(directory, before, after[:count])
+            signs = pki.read_authority(directory, key_names.USER_CA, key_names.USER_CA_KEY)
             issued[signs] = issued.get(signs) or pki.sign_user(signs, request, "ann", 4_000_000_000)
         for held in (before, after):
-            write_files(folder, held)
-            assert all(user_connects(certificate, key, folder) for certificate in issued.values()), later.key_progress
+            write_files(directory, held)
+            assert all(user_connects(certificate, key, directory) for certificate in issued.values()), (
+                later.key_progress
+            )
     assert len(issued) == 2, "the old authority, and after the second step the new one"
 
 
-def test_interrupted_step_of_a_key_replacement_can_be_repeated(folder: Path) -> None:
+def test_interrupted_step_of_a_key_replacement_can_be_repeated(directory: Path) -> None:
     """This is true for every part of the files that was written before the crash."""
-    before, accepted, sent, refused = states(folder)
+    before, accepted, sent, refused = states(directory)
     new = accepted.coming
     assert new is not None
     steps = (
@@ -131,22 +133,22 @@ def test_interrupted_step_of_a_key_replacement_can_be_repeated(folder: Path) -> 
     for earlier, later, step in steps:
         contents = list(key_files.key_files(later).items())
         for count in range(len(contents)):
-            write_files(folder, key_files.key_files(earlier).items(), contents[:count])
-            found = key_files.read_keys(folder)
+            write_files(directory, key_files.key_files(earlier).items(), contents[:count])
+            found = key_files.read_keys(directory)
             assert found.key_progress == earlier.key_progress, "the last file tells that the step is taken"
             assert step(found) == later
 
 
-def test_api_accepts_the_old_certificate_of_a_node_that_was_off(folder: Path) -> None:
+def test_api_accepts_the_old_certificate_of_a_node_that_was_off(directory: Path) -> None:
     """The node uses its old certificate to ask for the new keys. The database shows which node has the key."""
-    old, *_, new = states(folder)
-    key_files.write_keys(folder, old, node_spec(1))
-    certificate = (folder / key_names.NODE).read_bytes()
-    (folder / "client.pem").write_bytes(certificate)
-    key_files.write_keys(folder, new, node_spec(1))
-    server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(folder / key_names.USER_CA))
-    server.load_cert_chain(folder / key_names.API, folder / key_names.API_KEY)
+    old, *_, new = states(directory)
+    key_files.write_keys(directory, old, node_spec(1))
+    certificate = (directory / key_names.NODE).read_bytes()
+    (directory / "client.pem").write_bytes(certificate)
+    key_files.write_keys(directory, new, node_spec(1))
+    server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(directory / key_names.USER_CA))
+    server.load_cert_chain(directory / key_names.API, directory / key_names.API_KEY)
     server.verify_mode = ssl.CERT_REQUIRED
-    client = ssl.create_default_context(cafile=str(folder / key_names.NODE_CA))
-    client.load_cert_chain(folder / "client.pem", folder / key_names.NODE_KEY)
+    client = ssl.create_default_context(cafile=str(directory / key_names.NODE_CA))
+    client.load_cert_chain(directory / "client.pem", directory / key_names.NODE_KEY)
     assert shakes_hands(server, client)

@@ -48,12 +48,12 @@ class Nodes:
         self.contexts = {
             node: GivenContext(world.view, world.store, node=node, root=root / f"node{node}") for node in (1, 2, 3)
         }
-        self.folders = {node: context.file_paths.pki for node, context in self.contexts.items()}
+        self.directories = {node: context.file_paths.pki for node, context in self.contexts.items()}
         first = key_files.first_keys(key_files.make_keys("test", 1))
-        for node, folder in self.folders.items():
-            load_or_make_key(folder)
-            key_files.write_keys(folder, first, node_spec(node))
-        self.parts = {node: self._part(node) for node in self.folders}
+        for node, directory in self.directories.items():
+            load_or_make_key(directory)
+            key_files.write_keys(directory, first, node_spec(node))
+        self.parts = {node: self._part(node) for node in self.directories}
 
     def _part(self, node: int) -> KeyReplacementTask:
         async def ask(spec: NodeSpec) -> KeysAnswer | None:
@@ -62,7 +62,7 @@ class Nodes:
                 return None
             if node in self.evicted:
                 return KeysAnswer(evicted=EvictedNode(node=node, name="", at="", at_s=0.0))
-            return KeysAnswer(held=key_files.read_keys(self.folders[spec.node]))
+            return KeysAnswer(held=key_files.read_keys(self.directories[spec.node]))
 
         async def changed(trusted: bool) -> None:
             self.restarts += [node] * trusted
@@ -91,7 +91,7 @@ class Nodes:
 
     def key_progress(self, node: int) -> KeyFact:
         """Return which step of the replacement the files of a node have reached."""
-        return key_files.key_progress(self.folders[node])
+        return key_files.key_progress(self.directories[node])
 
 
 @pytest.fixture
@@ -107,12 +107,12 @@ def remedies(nodes: Nodes) -> list[str]:
 
 
 async def test_all_nodes_have_the_same_new_keys_after_a_replacement(nodes: Nodes) -> None:
-    before = key_files.read_keys(nodes.folders[1])
+    before = key_files.read_keys(nodes.directories[1])
     await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
     assert remedies(nodes) == ["wait; if the step does not end, see the log of the daemon on the named node"]
     await nodes.run()
     assert remedies(nodes) == []
-    held = [key_files.read_keys(folder) for folder in nodes.folders.values()]
+    held = [key_files.read_keys(directory) for directory in nodes.directories.values()]
     assert held[0] == held[1] == held[2]
     assert held[0].key_progress == KeyFact(number=2, step="refuse")
     assert held[0].node_authority_key != before.node_authority_key
@@ -127,7 +127,7 @@ async def test_a_node_that_was_off_gets_the_present_keys_from_the_others(nodes: 
     assert nodes.key_progress(3) == FIRST
     nodes.off = set()
     await nodes.parts[3].check(silent=True)
-    assert key_files.read_keys(nodes.folders[3]) == key_files.read_keys(nodes.folders[1])
+    assert key_files.read_keys(nodes.directories[3]) == key_files.read_keys(nodes.directories[1])
     assert nodes.restarts[-1] == 3
 
 
@@ -144,9 +144,9 @@ async def test_a_copy_of_a_machine_does_not_take_the_turn_of_the_original(nodes:
 
 async def test_node_keeps_its_keys_if_the_database_is_silent_during_a_replacement(nodes: Nodes) -> None:
     """During a replacement each member restarts. With two voters, the database does not answer during that time."""
-    held = key_files.read_keys(nodes.folders[1])
+    held = key_files.read_keys(nodes.directories[1])
     accepted = key_files.accept(held, key_files.make_keys("test", 2))
-    key_files.write_keys(nodes.folders[1], accepted, node_spec(1))
+    key_files.write_keys(nodes.directories[1], accepted, node_spec(1))
     await nodes.parts[2].check(silent=True)
     assert nodes.key_progress(2) == FIRST
 
@@ -158,7 +158,7 @@ async def test_node_takes_no_keys_if_those_of_the_other_nodes_do_not_fit_togethe
     for node in (1, 2):
         own = key_files.first_keys(key_files.make_keys("test", node))
         later = replace(own, key_progress=KeyFact(number=5, step="refuse"))
-        key_files.write_keys(nodes.folders[node], later, node_spec(node))
+        key_files.write_keys(nodes.directories[node], later, node_spec(node))
     await nodes.parts[3].check(silent=True)
     assert nodes.key_progress(3) == FIRST
     assert "do not match" in logged(capsys)[-1]
@@ -176,7 +176,7 @@ async def test_node_follows_newer_keys_of_most_other_nodes_although_a_database_a
         await nodes.world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
     nodes.off = set()
     await nodes.parts[3].check_absent_nodes()
-    assert key_files.read_keys(nodes.folders[3]) == key_files.read_keys(nodes.folders[1])
+    assert key_files.read_keys(nodes.directories[3]) == key_files.read_keys(nodes.directories[1])
 
 
 async def test_only_the_coordinator_asks_a_minority_that_is_down(nodes: Nodes) -> None:
@@ -204,14 +204,14 @@ async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> 
     await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
     await nodes.run()
-    honest = key_files.read_keys(nodes.folders[1])
-    old = key_files.read_keys(nodes.folders[3])
+    honest = key_files.read_keys(nodes.directories[1])
+    old = key_files.read_keys(nodes.directories[3])
     forged = replace(honest, key_progress=KeyFact(number=99, step="refuse"), node_authority_key=old.node_authority_key)
     for name, content in key_files.key_files(forged).items():
-        (nodes.folders[2] / name).write_bytes(content)
+        (nodes.directories[2] / name).write_bytes(content)
     nodes.off = set()
     await nodes.parts[3].check(silent=True)
-    assert key_files.read_keys(nodes.folders[3]) == honest
+    assert key_files.read_keys(nodes.directories[3]) == honest
 
 
 async def test_replacement_that_only_the_database_calls_complete_begins_again(nodes: Nodes) -> None:
@@ -253,18 +253,18 @@ async def test_node_warns_before_the_authorities_expire_until_their_keys_are_rep
 async def test_both_authorities_are_replaced_even_if_every_service_crashes_after_each_step(nodes: Nodes) -> None:
     """An evicted machine still has the old keys of both authorities."""
     stolen = [
-        pki.read_authority(nodes.folders[3], *files)
+        pki.read_authority(nodes.directories[3], *files)
         for files in ((key_names.NODE_CA, key_names.NODE_CA_KEY), (key_names.USER_CA, key_names.USER_CA_KEY))
     ]
     nodes.crashes = set()
     await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
     await nodes.run()
     assert nodes.crashes == {
-        (node, KeyFact(number=2, step=step)) for node in nodes.folders for step in ("accept", "send", "refuse")
+        (node, KeyFact(number=2, step=step)) for node in nodes.directories for step in ("accept", "send", "refuse")
     }
-    for folder in nodes.folders.values():
-        (accepted,) = certificates((folder / key_names.NODE_CA).read_text())
-        users = pki.read_authority(folder, key_names.USER_CA, key_names.USER_CA_KEY)
+    for directory in nodes.directories.values():
+        (accepted,) = certificates((directory / key_names.NODE_CA).read_text())
+        users = pki.read_authority(directory, key_names.USER_CA, key_names.USER_CA_KEY)
         assert not {accepted, users.certificate.decode()} & {one.certificate.decode() for one in stolen}
-        assert users == pki.read_authority(nodes.folders[1], key_names.USER_CA, key_names.USER_CA_KEY)
+        assert users == pki.read_authority(nodes.directories[1], key_names.USER_CA, key_names.USER_CA_KEY)
         assert users.key != stolen[1].key

@@ -103,7 +103,7 @@ def test_certificate_that_cannot_be_renewed_stays_as_it_is(file_paths: FilePaths
 
 async def test_running_node_shows_its_new_certificate(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
-        server, paths = ApiServer(), TlsPaths.in_folder(FilePaths(tmp_path).pki)
+        server, paths = ApiServer(), TlsPaths.in_directory(FilePaths(tmp_path).pki)
         assert not await server.start(world, None, [("127.0.0.1", 0)], paths)
         try:
             before = await _shown(server.ports[0])

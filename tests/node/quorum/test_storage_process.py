@@ -22,21 +22,21 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
 
 
-def order(folder: Path, *, known: bool) -> StorageOrder:
+def order(directory: Path, *, known: bool) -> StorageOrder:
     return StorageOrder(
-        mode="hold", kind="directory", path=str(folder), cluster="c", node=1, profile="wide", member="",
+        mode="hold", kind="directory", path=str(directory), cluster="c", node=1, profile="wide", member="",
         may_create=False, known=known, argv=(),
     )  # fmt: skip
 
 
 async def used_storage(tmp_path: Path) -> tuple[Path, FilePaths]:
     """Return a storage that another node has given up, and the folders of a node."""
-    folder, file_paths = tmp_path / "storage", FilePaths(tmp_path / "node")
-    for made in (folder, file_paths.quorum_socket.parent, file_paths.quorum_seen.parent):
+    directory, file_paths = tmp_path / "storage", FilePaths(tmp_path / "node")
+    for made in (directory, file_paths.quorum_socket.parent, file_paths.quorum_seen.parent):
         made.mkdir(parents=True, exist_ok=True)
-    control = await Directory(folder, limit_s=20.0).claim("c", 2, unchanged_claim=None, newest=Progress())
+    control = await Directory(directory, limit_s=20.0).claim("c", 2, unchanged_claim=None, newest=Progress())
     await control.give_up()
-    return folder, file_paths
+    return directory, file_paths
 
 
 class Service:
@@ -72,27 +72,27 @@ async def test_older_storage_is_refused_only_if_the_cluster_has_a_member_there(
     tmp_path: Path, known: bool, code: str
 ) -> None:
     """A new folder was once refused if it had the name of a quorum storage that the cluster had given up."""
-    folder, file_paths = await used_storage(tmp_path)
-    file_paths.quorum_seen.write_bytes(encode(StorageNote(path=str(folder), term=3, index=900)))
-    async with running(file_paths, order(folder, known=known)) as node:
+    directory, file_paths = await used_storage(tmp_path)
+    file_paths.quorum_seen.write_bytes(encode(StorageNote(path=str(directory), term=3, index=900)))
+    async with running(file_paths, order(directory, known=known)) as node:
         status = await node.until(lambda status: status.controls_storage or bool(status.code))
     assert (status.controls_storage, status.code) == (not code, code)
 
 
 async def test_node_that_controls_a_storage_without_the_data_of_the_member_says_so(tmp_path: Path) -> None:
-    folder, file_paths = await used_storage(tmp_path)
-    async with running(file_paths, replace(order(folder, known=True), member="a1")) as node:
+    directory, file_paths = await used_storage(tmp_path)
+    async with running(file_paths, replace(order(directory, known=True), member="a1")) as node:
         status = await node.until(lambda status: bool(status.code))
         assert (status.controls_storage, status.lacks_data, status.code) == (True, True, "quorum_member_missing")
-        node.connection.order(order(folder, known=True))  # the cluster has removed this member
+        node.connection.order(order(directory, known=True))  # the cluster has removed this member
         assert not (await node.until(lambda status: not status.code)).lacks_data
 
 
 async def test_new_authorities_restart_the_member_while_the_node_keeps_the_storage(tmp_path: Path) -> None:
-    folder, file_paths = await used_storage(tmp_path)
-    (folder / "member/a1").mkdir()
-    first = replace(order(folder, known=True), member="a1", argv=("sleep", "600"), authorities="old")
-    observer = Directory(folder, limit_s=20.0)
+    directory, file_paths = await used_storage(tmp_path)
+    (directory / "member/a1").mkdir()
+    first = replace(order(directory, known=True), member="a1", argv=("sleep", "600"), authorities="old")
+    observer = Directory(directory, limit_s=20.0)
     async with running(file_paths, first) as node:
         await node.until(lambda status: status.runs)
         before = (await observer.evidence()).claim
@@ -110,23 +110,23 @@ async def test_node_whose_member_does_not_end_stops_saying_that_it_controls_the_
 ) -> None:
     """On NFS, a killed member can hang. The cluster then looked for it here, although another node ran the next one."""
     monkeypatch.setattr(storage_process, "MEMBER_LIMIT_S", 3600.0)
-    folder, file_paths = await used_storage(tmp_path)
-    (folder / "member/a1").mkdir()
+    directory, file_paths = await used_storage(tmp_path)
+    (directory / "member/a1").mkdir()
     os.mkfifo(pipe := tmp_path / "pipe")
-    first = replace(order(folder, known=True), member="a1", argv=("sh", "-c", f"trap '' TERM; read line <{pipe}"))
+    first = replace(order(directory, known=True), member="a1", argv=("sh", "-c", f"trap '' TERM; read line <{pipe}"))
     async with running(file_paths, first) as node:
         with await in_thread(pipe.open, "w"):
             await node.until(lambda status: status.runs)
             node.connection.order(replace(first, mode="release"))
             await node.until(lambda status: not status.controls_storage)
-            assert (await Directory(folder, limit_s=20.0).evidence()).locked, "the member can still write"
+            assert (await Directory(directory, limit_s=20.0).evidence()).locked, "the member can still write"
 
 
 async def test_member_that_the_cluster_has_replaced_makes_way_for_the_new_one(tmp_path: Path) -> None:
     """A learner that is removed while it starts never learns of that, so its process does not end."""
-    folder, file_paths = await used_storage(tmp_path)
-    (folder / "member/a1").mkdir()
-    first = replace(order(folder, known=True), member="a1", argv=("sleep", "600"))
+    directory, file_paths = await used_storage(tmp_path)
+    (directory / "member/a1").mkdir()
+    first = replace(order(directory, known=True), member="a1", argv=("sleep", "600"))
     async with running(file_paths, first) as node:
         await node.until(lambda status: status.runs)
         node.connection.order(replace(first, member="b2"))
@@ -139,23 +139,23 @@ async def test_member_does_not_start_if_its_data_are_newer_than_its_log(
     tmp_path: Path, applied: int, code: str
 ) -> None:
     """Such files were copied while the member ran. It has forgotten entries that it has acknowledged."""
-    folder, file_paths = await used_storage(tmp_path)
-    write_log(folder / "member/a1", 0xA101, 7)
-    write_data_file(folder / "member/a1", applied)
-    first = replace(order(folder, known=True), member="a1", may_create=True, argv=("sleep", "600"))
+    directory, file_paths = await used_storage(tmp_path)
+    write_log(directory / "member/a1", 0xA101, 7)
+    write_data_file(directory / "member/a1", applied)
+    first = replace(order(directory, known=True), member="a1", may_create=True, argv=("sleep", "600"))
     async with running(file_paths, first) as node:
         status = await node.until(lambda status: status.runs or status.lacks_data)
         assert (status.runs, status.code) == (not code, code)
-        write_log(folder / "member/a1", 0xA101, 8)
+        write_log(directory / "member/a1", 0xA101, 8)
         await node.until(lambda status: status.runs and not status.lacks_data)
 
 
 async def test_node_renews_its_claim_while_it_reads_the_log(tmp_path: Path) -> None:
-    folder, file_paths = await used_storage(tmp_path)
-    (folder / "member/a1/member/wal").mkdir(parents=True)
-    os.mkfifo(slow_log := folder / "member/a1/member/wal/0.wal")
-    first = replace(order(folder, known=True), member="a1", argv=("sleep", "600"))
-    observer = Directory(folder, limit_s=20.0)
+    directory, file_paths = await used_storage(tmp_path)
+    (directory / "member/a1/member/wal").mkdir(parents=True)
+    os.mkfifo(slow_log := directory / "member/a1/member/wal/0.wal")
+    first = replace(order(directory, known=True), member="a1", argv=("sleep", "600"))
+    observer = Directory(directory, limit_s=20.0)
     async with running(file_paths, first) as node, asyncio.timeout(60):
         with await in_thread(slow_log.open, "wb"):
             before = (await observer.evidence()).claim
@@ -166,7 +166,7 @@ async def test_node_renews_its_claim_while_it_reads_the_log(tmp_path: Path) -> N
 
 
 async def test_member_that_has_taken_the_id_of_a_removed_member_lacks_its_data(tmp_path: Path) -> None:
-    folder, file_paths = await used_storage(tmp_path)
-    write_log(folder / "member/b2", 0xA101, 0)
-    async with running(file_paths, replace(order(folder, known=True), member="b2", argv=("sleep", "600"))) as node:
+    directory, file_paths = await used_storage(tmp_path)
+    write_log(directory / "member/b2", 0xA101, 0)
+    async with running(file_paths, replace(order(directory, known=True), member="b2", argv=("sleep", "600"))) as node:
         assert (await node.until(lambda status: status.runs or status.lacks_data)).lacks_data

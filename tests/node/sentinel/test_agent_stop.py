@@ -34,8 +34,8 @@ esac
 class Node:
     """The holdings of a node whose resource r has changed more than processes."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder, self.paths = folder, FilePaths(folder)
+    def __init__(self, directory: Path) -> None:
+        self.directory, self.paths = directory, FilePaths(directory)
         self.paths.hosts.mkdir(parents=True)
         self.paths.start_notes.parent.mkdir(parents=True, exist_ok=True)
         self.agents = AgentStop(self.paths)
@@ -43,9 +43,9 @@ class Node:
         self.holdings.add(OtherHolding("r"), "shared", "r")
 
     def start(self, type_name: str, stop: str, timeout_ms: int = 60_000, *, may_use_disk: bool = False) -> None:
-        (self.folder / "change").touch()
-        (self.folder / "stop").write_text(stop)
-        spec = Open("r", type_name, "link", {"at": str(self.folder)}, may_use_disk=False)
+        (self.directory / "change").touch()
+        (self.directory / "stop").write_text(stop)
+        spec = Open("r", type_name, "link", {"at": str(self.directory)}, may_use_disk=False)
         notes = StartNotes(self.paths.start_notes, self.paths.hosts, "shared")
         notes.write(spec, 1, changes_more=True)
         notes.update(replace(spec, may_use_disk=may_use_disk), set())  # the disk is added later, and removed again

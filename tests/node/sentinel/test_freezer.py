@@ -36,8 +36,8 @@ NEVER_S = 3600.0
 class Node:
     """The groups a and b, each with one program."""
 
-    def __init__(self, folder: Path, stack: contextlib.ExitStack) -> None:
-        self.group, self.holdings = folder / "resources", Holdings(folder / "holdings", "boot")
+    def __init__(self, directory: Path, stack: contextlib.ExitStack) -> None:
+        self.group, self.holdings = directory / "resources", Holdings(directory / "holdings", "boot")
         self.group.mkdir()
         self.programs = {name: stack.enter_context(subprocess.Popen(("sleep", "600"))) for name in sorted(BOTH)}
         for name, program in self.programs.items():
@@ -47,8 +47,8 @@ class Node:
         (self.group / "cgroup.freeze").write_text("0")
         (self.group / "cgroup.events").write_text("frozen 1")
         self.settled: list[frozenset[str]] = []
-        page = stack.enter_context(contextlib.closing(LeaseWriter(folder / "lease")))
-        self.page = stack.enter_context(contextlib.closing(LeaseReader(folder / "lease")))
+        page = stack.enter_context(contextlib.closing(LeaseWriter(directory / "lease")))
+        self.page = stack.enter_context(contextlib.closing(LeaseReader(directory / "lease")))
         self.freezer = Freezer(self.group, self.holdings, page, self.settled.append)
         self.freezer.learn(GroupLimit(name, 60.0, (f"{name}-program",)) for name in BOTH)
         stack.callback(self.freezer.kill_all)

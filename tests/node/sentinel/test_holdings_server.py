@@ -25,16 +25,16 @@ BOOT = "boot-1"
 class ServerUnderTest:
     """The server of a sentinel. The test decides if the lease is valid."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
         self.selector = selectors.DefaultSelector()
         self.lease_held = True
         self.confirmed: list[str] = []
         self.server = HoldingsServer(
-            Holdings(folder / "holdings", BOOT), self.selector, self._held, self.confirmed.append
+            Holdings(directory / "holdings", BOOT), self.selector, self._held, self.confirmed.append
         )
         self.server.holdings.begin_incarnation("1.a")
-        self.children = Children(folder / "log", self._started, lambda child, status: None)
+        self.children = Children(directory / "log", self._started, lambda child, status: None)
         self.stack = ExitStack()
         self.connection: socket.socket | None = None
 
@@ -54,7 +54,7 @@ class ServerUnderTest:
         return ProcessHolding(pid, start_time_ticks(pid))
 
     def connect(self) -> socket.socket:
-        path = self.folder / "holdings.sock"
+        path = self.directory / "holdings.sock"
         if self.connection is None:
             self.server.listen(path)
         self.connection = self.stack.enter_context(socket.socket(socket.AF_UNIX))
@@ -130,7 +130,7 @@ def test_holding_is_on_disk_when_it_is_granted(server: ServerUnderTest) -> None:
     holding = server.process()
     (answer,) = server.ask(Register(7, "shared", "web", holding))
     assert answer == Answer(7, granted=True)
-    assert list(Holdings(server.folder / "holdings", BOOT).held) == [holding]
+    assert list(Holdings(server.directory / "holdings", BOOT).held) == [holding]
 
 
 @pytest.mark.slow
@@ -142,7 +142,7 @@ def test_changes_that_only_a_type_can_undo_prevent_the_proof_but_no_new_resource
     assert list(server.server.holdings.held) == [changes]
     server.server.end_all("1.a", server.children)
     with pytest.raises(LeftoversRemain, match="OtherHolding"):
-        HoldingsServer(Holdings(server.folder / "holdings", BOOT), server.selector, bool, print).end_leftovers()
+        HoldingsServer(Holdings(server.directory / "holdings", BOOT), server.selector, bool, print).end_leftovers()
     assert server.confirmed == []
 
 
@@ -155,7 +155,7 @@ def test_holding_is_refused_without_a_lease(server: ServerUnderTest) -> None:
 
 
 def test_holding_is_refused_if_the_list_cannot_be_written(server: ServerUnderTest) -> None:
-    (server.folder / "holdings.new").mkdir()
+    (server.directory / "holdings.new").mkdir()
     (answer,) = server.ask(Register(7, "shared", "web", server.process()))
     assert not answer.granted
     assert answer.detail
@@ -169,7 +169,7 @@ def test_released_holding_leaves_the_list_and_can_be_released_again(server: Serv
         Release(3, "shared", "web", holding),
     )
     assert [answer.granted for answer in answers] == [True, True, True]
-    assert Holdings(server.folder / "holdings", BOOT).held == {}
+    assert Holdings(server.directory / "holdings", BOOT).held == {}
 
 
 def test_invalid_line_ends_the_connection_and_a_new_connection_works(server: ServerUnderTest) -> None:
@@ -276,39 +276,39 @@ def test_dead_host_leaves_no_file_descriptor_open(server: ServerUnderTest) -> No
 # ---------------------------------------------------------------- holdings of a former sentinel
 
 
-def restarted(folder: Path, boot: str = BOOT) -> HoldingsServer:
+def restarted(directory: Path, boot: str = BOOT) -> HoldingsServer:
     return HoldingsServer(
-        Holdings(folder / "holdings", boot), selectors.DefaultSelector(), lambda: False, lambda number: None
+        Holdings(directory / "holdings", boot), selectors.DefaultSelector(), lambda: False, lambda number: None
     )
 
 
 def test_holdings_of_a_former_sentinel_are_ended_and_their_end_is_confirmed(server: ServerUnderTest) -> None:
     holding = server.process()
     server.server.holdings.add(holding, "shared")
-    assert restarted(server.folder).end_leftovers() == "1.a"
+    assert restarted(server.directory).end_leftovers() == "1.a"
     assert has_ended(holding.pid)
-    assert Holdings(server.folder / "holdings", BOOT).held == {}
+    assert Holdings(server.directory / "holdings", BOOT).held == {}
 
 
 def test_after_a_reboot_no_process_is_killed_and_no_end_is_confirmed(server: ServerUnderTest) -> None:
     holding = server.process()
     server.server.holdings.add(holding, "shared")
-    assert restarted(server.folder, "boot-2").end_leftovers() == ""
+    assert restarted(server.directory, "boot-2").end_leftovers() == ""
     assert not has_ended(holding.pid)
 
 
 def test_process_with_a_reused_pid_is_not_killed_at_the_start(server: ServerUnderTest) -> None:
     holding = server.process()
     server.server.holdings.add(ProcessHolding(holding.pid, holding.start_time_ticks + 1), "shared")
-    assert restarted(server.folder).end_leftovers() == "1.a"
+    assert restarted(server.directory).end_leftovers() == "1.a"
     assert not has_ended(holding.pid)
 
 
 def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: ServerUnderTest) -> None:
     server.server.holdings.add(server.process(), "shared")
-    path = server.folder / "holdings"
+    path = server.directory / "holdings"
     path.write_bytes(path.read_bytes()[:-9])
-    assert restarted(server.folder).end_leftovers() == ""
+    assert restarted(server.directory).end_leftovers() == ""
 
 
 @pytest.mark.needs("pid-namespaces")
@@ -317,5 +317,5 @@ def test_start_fails_if_a_process_of_a_former_sentinel_does_not_end(server: Serv
     with hanging_process() as (pid, _):
         server.server.holdings.add(ProcessHolding(pid, start_time_ticks(pid)), "shared")
         with pytest.raises(LeftoversRemain, match=str(pid)):
-            restarted(server.folder).end_leftovers()
-        assert len(Holdings(server.folder / "holdings", BOOT).held) == 1
+            restarted(server.directory).end_leftovers()
+        assert len(Holdings(server.directory / "holdings", BOOT).held) == 1

@@ -32,9 +32,9 @@ print("goes on with priority", os.sched_getparam(0).sched_priority)
 """
 
 
-def execute(folder: Path, program: Path) -> str:
+def execute(directory: Path, program: Path) -> str:
     """Let a sentinel execute `program` in its own process. Return what this process prints."""
-    words = (sys.executable, "-c", SENTINEL, str(folder), str(program))
+    words = (sys.executable, "-c", SENTINEL, str(directory), str(program))
     return subprocess.run(words, capture_output=True, text=True, check=True).stdout
 
 

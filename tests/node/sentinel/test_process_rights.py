@@ -42,16 +42,16 @@ children.reap(sys.argv[2], 0.0)
 @pytest.fixture(scope="module")
 def node() -> Iterator[Node]:
     """Start one node, and wait until it is up."""
-    folder = Path(tempfile.mkdtemp(prefix="q"))
+    directory = Path(tempfile.mkdtemp(prefix="q"))
     with pytest.MonkeyPatch.context() as environment:
-        environment.setenv(ROOT_ENVIRONMENT, str(folder))
-        made = Node(folder, address="127.88.72.1", prefix=LIKE_SYSTEMD)
+        environment.setenv(ROOT_ENVIRONMENT, str(directory))
+        made = Node(directory, address="127.88.72.1", prefix=LIKE_SYSTEMD)
         try:
             made.form()
             yield made
         finally:
             made.close()
-            shutil.rmtree(folder)
+            shutil.rmtree(directory)
 
 
 def status(pid: int) -> dict[str, str]:
@@ -72,7 +72,7 @@ def test_database_process_can_use_low_ports_but_has_no_other_capability(node: No
     assert status(etcd)["NoNewPrivs"] == "1"
 
 
-def test_database_process_can_write_only_its_data_folder(node: Node) -> None:
+def test_database_process_can_write_only_its_data_directory(node: Node) -> None:
     etcd = node.process("etcd")
     lines = [line.split() for line in Path(f"/proc/{etcd}/mountinfo").read_text().splitlines()]
     writable = [fields[4] for fields in lines if "rw" in fields[5].split(",")]

@@ -47,8 +47,8 @@ def make_node(nodes: list[Node], b: str = "") -> Node:
     """Make a node with a cluster and a folder of its own, and perhaps with a network b. It does not run yet."""
     if nodes:
         nodes[-1].close()
-    folder = Path(tempfile.mkdtemp(prefix="q"))  # a socket's path has at most 107 bytes; pytest's are longer
-    nodes.append(Node(folder, b=b) if b else Node(folder))
+    directory = Path(tempfile.mkdtemp(prefix="q"))  # a socket's path has at most 107 bytes; pytest's are longer
+    nodes.append(Node(directory, b=b) if b else Node(directory))
     return nodes[-1]
 
 

@@ -15,15 +15,15 @@ W = 5
 class Machine:
     """One machine with a clock and a file as its watchdog. Each call of `feeder` represents a new sentinel."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
         self.now = 100.0
-        self.file = folder / "dog"
+        self.file = directory / "dog"
         self.file.touch()
 
     def feeder(self, boot: str = "b1", path: str | None = None) -> WatchdogFeeder:
         given = str(self.file) if path is None else path
-        return WatchdogFeeder(given, W, self.folder / "note", boot, lambda: self.now)
+        return WatchdogFeeder(given, W, self.directory / "note", boot, lambda: self.now)
 
     @property
     def device_state(self) -> dict[str, object]:
@@ -76,7 +76,7 @@ def test_watchdog_is_disarmed_by_a_clean_stop_only(machine: Machine) -> None:
     assert machine.device_state["armed"]
     feeder.disarm_if_safe(safe=True)
     assert not machine.device_state["armed"]
-    assert not (machine.folder / "note").exists()
+    assert not (machine.directory / "note").exists()
 
 
 def test_watchdog_of_a_killed_sentinel_is_disarmed_by_the_next_sentinel(machine: Machine) -> None:
@@ -105,7 +105,7 @@ def test_start_after_a_reset_is_logged_once_and_does_not_arm_the_watchdog(
 def test_watchdog_that_cannot_be_armed_is_logged_once(
     machine: Machine, path: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    feeder = machine.feeder(path=str(machine.folder / path))
+    feeder = machine.feeder(path=str(machine.directory / path))
     for _ in range(3):
         feeder.arm()
         feeder.step(safe=True)

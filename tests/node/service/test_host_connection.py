@@ -36,8 +36,8 @@ def inventory(*states: channel.State) -> channel.InventoryReport:
 class Host:
     """A resource host, with the commands that it received, and what the service learned from its reports."""
 
-    def __init__(self, folder: Path) -> None:
-        self.path = folder / f"{SHARED}.sock"
+    def __init__(self, directory: Path) -> None:
+        self.path = directory / f"{SHARED}.sock"
         self.heard: list[channel.Command] = []
         self.seen: list[tuple[str, str, str]] = []
         self.lost: list[str] = []
@@ -45,7 +45,7 @@ class Host:
         self.logged: list[tuple[str, str, str]] = []
         self.connection = HostConnection(
             SHARED,
-            folder,
+            directory,
             lambda *what: self._happened(self.seen.append, what[:3]),
             lambda host: self._happened(self.lost.append, host),
             lambda *what: self._happened(self.inventories.append, what),
@@ -99,10 +99,10 @@ class Host:
 
 @asynccontextmanager
 async def connected(
-    folder: Path, *, before: Callable[[HostConnection], None] = lambda connection: None
+    directory: Path, *, before: Callable[[HostConnection], None] = lambda connection: None
 ) -> AsyncIterator[Host]:
     """Start a host and connect the service to it. `before` is called while there is no connection yet."""
-    host = Host(folder)
+    host = Host(directory)
     before(host.connection)
     async with await asyncio.start_unix_server(host.accept, host.path):
         running = asyncio.create_task(host.connection.run())

@@ -43,8 +43,8 @@ ELSEWHERE = Assignment(group="g", owner=1, incarnation="1.a", number=6)
 class Node:
     """Node 2 with a new service, and a host that already ran these resources before."""
 
-    def __init__(self, folder: Path, running: Mapping[str, str], assignment: Assignment) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, running: Mapping[str, str], assignment: Assignment) -> None:
+        self.directory = directory
         self.running = running
         self.assignment = assignment
         self.heard: list[channel.Command] = []
@@ -75,7 +75,7 @@ class Node:
         self.told_to_end: list[str] = []
         self.restarts = Counter[str]()
         self.fleet = HostConnections(
-            folder, self.loop, self.step, self._send_to_sentinel, lambda *_: None, self.restarts
+            directory, self.loop, self.step, self._send_to_sentinel, lambda *_: None, self.restarts
         )
 
     def _send_to_sentinel(self, message: object) -> None:
@@ -164,9 +164,9 @@ class Node:
 
 
 @asynccontextmanager
-async def restarted(folder: Path, running: Mapping[str, str], assignment: Assignment = RUNS) -> AsyncIterator[Node]:
-    node = Node(folder, running, assignment)
-    async with await asyncio.start_unix_server(node.accept, folder / f"{SHARED}.sock"):
+async def restarted(directory: Path, running: Mapping[str, str], assignment: Assignment = RUNS) -> AsyncIterator[Node]:
+    node = Node(directory, running, assignment)
+    async with await asyncio.start_unix_server(node.accept, directory / f"{SHARED}.sock"):
         try:
             async with asyncio.TaskGroup() as tasks:
                 node.group = tasks

@@ -48,8 +48,8 @@ def root_of_profiles(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path / "profiles"))
 
 
-def contents(folder: Path) -> list[str]:
-    return sorted(str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file())
+def contents(directory: Path) -> list[str]:
+    return sorted(str(path.relative_to(directory)) for path in directory.rglob("*") if path.is_file())
 
 
 # ---------------------------------------------------------------- create
@@ -80,7 +80,7 @@ def test_cluster_create_writes_identity_replica_settings_and_private_keys(tmp_pa
     for path in file_paths.pki.glob("*.key"):
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
     assert file_paths.heartbeat_key.stat().st_size == 32
-    assert not installer.staging_folder(file_paths).exists()
+    assert not installer.staging_directory(file_paths).exists()
 
 
 @pytest.mark.conformance("CF-13")
@@ -132,7 +132,7 @@ def test_all_mistakes_in_a_new_cluster_are_reported_together(tmp_path: Path) -> 
     assert not (tmp_path / "machine").exists()
 
 
-def test_cluster_create_refuses_a_state_folder_that_contains_files(tmp_path: Path) -> None:
+def test_cluster_create_refuses_a_state_directory_that_contains_files(tmp_path: Path) -> None:
     file_paths = FilePaths(tmp_path / "machine")
     file_paths.state.mkdir(parents=True)
     (file_paths.state / "precious").write_text("data")
@@ -156,7 +156,7 @@ def test_interrupted_cluster_create_leaves_no_files_and_can_be_repeated(
         case "settings":
             monkeypatch.setattr(installer, "settings_text", interrupt)
         case "flush":
-            monkeypatch.setattr(installer, "flush_folder", interrupt)
+            monkeypatch.setattr(installer, "fsync_directory", interrupt)
         case _:
             monkeypatch.setattr(Path, "rename", interrupt)
     with pytest.raises(KeyboardInterrupt):
@@ -175,7 +175,7 @@ def test_new_node_is_taken_back_if_its_identity_may_not_last(
     file_paths = FilePaths(tmp_path / "machine")
     rename = Path.rename
 
-    def fail(folder: Path) -> None:
+    def fail(directory: Path) -> None:
         if file_paths.identity.exists():
             raise OSError(errno.EIO, "Input/output error")
 
@@ -184,7 +184,7 @@ def test_new_node_is_taken_back_if_its_identity_may_not_last(
             raise OSError(errno.EROFS, "Read-only file system")
         return rename(path, target)
 
-    monkeypatch.setattr(installer, "flush_folder", fail)
+    monkeypatch.setattr(installer, "fsync_directory", fail)
     monkeypatch.setattr(Path, "rename", rename_if_writable)
     with pytest.raises(Refused) as caught:
         create_cluster(file_paths, new_cluster())
@@ -269,7 +269,7 @@ async def running(tmp_path: Path) -> AsyncIterator[RunningNode]:
     async with faces_world(tmp_path / "running") as world:
         world.now_s = time.time()  # noqa: TID251 - a machine cannot join if its clock differs
         server = ApiServer()
-        await server.start(world, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(tmp_path / "running").pki))
+        await server.start(world, None, [("127.0.0.1", 0)], TlsPaths.in_directory(FilePaths(tmp_path / "running").pki))
         yield RunningNode(world, server, tmp_path)
         await server.stop()
 
@@ -374,7 +374,7 @@ async def test_machine_asks_nobody_to_join_if_one_node_has_another_certificate_a
     async with faces_world(running.root / "evicted") as evicted:
         server = ApiServer()
         await server.start(
-            evicted, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(running.root / "evicted").pki)
+            evicted, None, [("127.0.0.1", 0)], TlsPaths.in_directory(FilePaths(running.root / "evicted").pki)
         )
         endpoints = (*token.endpoints, ("127.0.0.1", server.ports[0]))
         with pytest.raises(NoConnection) as caught:

@@ -86,7 +86,7 @@ def test_clean_up_archives_all_state_of_a_stopped_node_and_deletes_nothing(file_
     assert len(archived_states(file_paths)) == 2
 
 
-def test_state_folder_that_cannot_be_renamed_is_archived_inside_itself(
+def test_state_directory_that_cannot_be_renamed_is_archived_inside_itself(
     file_paths: FilePaths, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """For example, the state folder is a mount point. The identity file is moved first."""

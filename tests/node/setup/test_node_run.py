@@ -101,7 +101,7 @@ def test_start_outside_a_cluster_names_the_commands_to_create_or_join_one(tmp_pa
 
 
 @pytest.mark.etcd
-def test_start_loads_no_python_module_from_the_working_folder(file_paths: FilePaths, tmp_path: Path) -> None:
+def test_start_loads_no_python_module_from_the_working_directory(file_paths: FilePaths, tmp_path: Path) -> None:
     """For example, root runs the command in the home folder of another user."""
     working = tmp_path / "home"
     working.mkdir()

@@ -255,16 +255,16 @@ async def test_too_large_files_are_reported_once_and_stay_on_their_node(world: N
 async def test_resource_comes_online_although_its_checkpoint_has_too_many_files(
     world: NodeInMemory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder = tmp_path / "tree"
-    folder.mkdir()
-    (folder / "kept").write_text("x")
-    here = Owner(world, 1, folder / "kept")
-    await run(world, lambda v, o: checkpoints.add_checkpoint(v, "site", NewCheckpoint(path=str(folder)), o))
+    directory = tmp_path / "tree"
+    directory.mkdir()
+    (directory / "kept").write_text("x")
+    here = Owner(world, 1, directory / "kept")
+    await run(world, lambda v, o: checkpoints.add_checkpoint(v, "site", NewCheckpoint(path=str(directory)), o))
     await here.bring_online(1)
     await here.check()
     monkeypatch.setattr(file_trees, "MAX_CHECKPOINT_KIB", 8)
     for number in range(16):  # a restore never removes pipes
-        os.mkfifo(folder / str(number))
+        os.mkfifo(directory / str(number))
     await here.bring_online(1)
     assert (len(here.given), here.failed) == (2, [])
     await here.check()
@@ -275,11 +275,11 @@ async def test_resource_comes_online_although_its_checkpoint_has_too_many_files(
 async def test_file_name_that_is_not_utf8_is_reported_as_a_checkpoint_problem(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
-    folder = tmp_path / "tree"
-    folder.mkdir()
-    (folder / "ok").write_text("x")
-    here = await owner(world, folder)
-    os.close(os.open(bytes(folder) + b"/\xff", os.O_CREAT | os.O_WRONLY))
+    directory = tmp_path / "tree"
+    directory.mkdir()
+    (directory / "ok").write_text("x")
+    here = await owner(world, directory)
+    os.close(os.open(bytes(directory) + b"/\xff", os.O_CREAT | os.O_WRONLY))
     here.online = [here.spec]
     await here.check()
     (known,) = world.view.checkpoints.values()

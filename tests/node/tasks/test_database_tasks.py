@@ -125,14 +125,14 @@ def backups(world: NodeInMemory, *, leads: bool = True) -> BackupTask:
 async def test_scheduled_backups_are_made_on_time_and_only_the_newest_are_kept(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
-    folder = tmp_path / "backups"
-    folder.mkdir()
-    foreign = folder / "quorate-alpha-by-hand.tar"
+    directory = tmp_path / "backups"
+    directory.mkdir()
+    foreign = directory / "quorate-alpha-by-hand.tar"
     foreign.write_text("kept")
     with pytest.raises(Refused) as caught:
         await set_cluster(world, backup_interval_min=60)
     assert caught.value.problems[0].code == "backup_without_folder"
-    await set_cluster(world, backup_interval_min=60, backup_folder=str(folder), backup_keep=2)
+    await set_cluster(world, backup_interval_min=60, backup_folder=str(directory), backup_keep=2)
     await backups(world, leads=False).check()
     keeper = backups(world)
     for _ in range(4):
@@ -140,7 +140,7 @@ async def test_scheduled_backups_are_made_on_time_and_only_the_newest_are_kept(
         await keeper.check()
         await world.caught_up()
         world.now_s += 3600
-    made = sorted(path for path in folder.iterdir() if path != foreign)
+    made = sorted(path for path in directory.iterdir() if path != foreign)
     assert len(made) == 2
     assert foreign.read_text() == "kept"
     assert world.view.backup is not None
@@ -155,8 +155,8 @@ async def test_scheduled_backups_are_made_on_time_and_only_the_newest_are_kept(
 
 
 async def test_failed_scheduled_backup_is_reported_and_retried(world: NodeInMemory, tmp_path: Path) -> None:
-    folder = tmp_path / "later"
-    await set_cluster(world, backup_interval_min=60, backup_folder=str(folder))
+    directory = tmp_path / "later"
+    await set_cluster(world, backup_interval_min=60, backup_folder=str(directory))
     keeper = backups(world)
     for _ in range(2):
         await keeper.check()
@@ -167,34 +167,34 @@ async def test_failed_scheduled_backup_is_reported_and_retried(world: NodeInMemo
     assert (told.code, told.severity.value) == ("backup_failing", "error")
     assert "failures in a row: 2" in told.what
     assert "is not a directory" in told.what
-    folder.mkdir()
+    directory.mkdir()
     await keeper.check()
     await world.caught_up()
     assert not [problem for problem in cluster_status(world).problems if problem.where == "backup"]
-    assert len(list(folder.iterdir())) == 1
+    assert len(list(directory.iterdir())) == 1
 
 
 async def test_full_database_delays_the_record_of_a_backup_but_no_old_backup_is_lost(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
-    folder = tmp_path / "backups"
-    folder.mkdir()
-    await set_cluster(world, backup_interval_min=60, backup_folder=str(folder), backup_keep=2)
+    directory = tmp_path / "backups"
+    directory.mkdir()
+    await set_cluster(world, backup_interval_min=60, backup_folder=str(directory), backup_keep=2)
     keeper = backups(world)
     await keeper.check()
     await world.caught_up()
-    (old,) = folder.iterdir()
+    (old,) = directory.iterdir()
     world.engine.alarm = "NOSPACE"
     world.now_s += 3 * 3600
     for _ in range(5):
         with pytest.raises(StoreAlarm):
             await keeper.check()
         world.now_s += 5
-    made = sorted(folder.iterdir())
+    made = sorted(directory.iterdir())
     assert (len(made), made[0]) == (2, old)
     (shown,) = [problem for problem in cluster_status(world).problems if problem.where == "backup"]
     assert shown.code == "backup_overdue"
-    assert f"quorate cluster backup --to {folder}" in shown.remedy
+    assert f"quorate cluster backup --to {directory}" in shown.remedy
     world.engine.alarm = None
     await keeper.check()
     await world.caught_up()

@@ -14,7 +14,7 @@ from in_memory.task_context import GivenContext
 from quorate.model.quorum.store_member import FullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.node.tasks.disk_space import ENOUGH_DATA_BYTES, DiskSpaceTask, data_folders, full_disks
+from quorate.node.tasks.disk_space import ENOUGH_DATA_BYTES, DiskSpaceTask, data_directories, full_disks
 from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.root
@@ -47,7 +47,7 @@ def test_disk_without_free_inodes_is_full(disk: Path) -> None:
     assert full_disks((disk,)) == (FullDisk(folder=str(disk), percent=95, of_inodes=True),)
 
 
-def test_folders_of_databases_and_of_disks_are_watched_but_not_those_of_servers() -> None:
+def test_directories_of_databases_and_of_disks_are_watched_but_not_those_of_servers() -> None:
     specs = [
         ResourceSpec(id="1", name="db", type="postgresql", group="g", properties={"data_folder": "/db"}),
         ResourceSpec(id="2", name="cache", type="redis", group="g"),
@@ -62,7 +62,7 @@ def test_folders_of_databases_and_of_disks_are_watched_but_not_those_of_servers(
             for name, device in (("disk", "LABEL=a"), ("nfs", "server:/a"))
         ),
     ]
-    found = data_folders(specs, InstalledTypes())
+    found = data_directories(specs, InstalledTypes())
     assert found == {Path("/db"): "db", Path("/var/lib/redis/quorate"): "cache", Path("/disk"): "disk"}
 
 

@@ -29,15 +29,15 @@ from quorate.resources.server_processes import REDIS_IDENTITY
 class Node:
     """Node 1 of a cluster with a PostgreSQL database."""
 
-    def __init__(self, folder: Path, sentinel: int) -> None:
-        self.data, self.cluster, self.sentinel = folder / "data", Cluster(), sentinel
+    def __init__(self, directory: Path, sentinel: int) -> None:
+        self.data, self.cluster, self.sentinel = directory / "data", Cluster(), sentinel
         (self.data / "global").mkdir(parents=True)
         (self.data / "global/pg_control").write_bytes((7).to_bytes(8, sys.byteorder))
         self.cluster.put(keys.SPEC_CLUSTER, ClusterSpec(id="test", name="test"))
         self.cluster.group()
         self.cluster.resource("db", type="postgresql", properties={"data_folder": str(self.data), "user": OWN_USER})
         self.cluster.put(f"{keys.REPLICATION}db", ReplicationRecord(data="7#2"))
-        self.context = GivenContext(self.cluster.view, root=folder)
+        self.context = GivenContext(self.cluster.view, root=directory)
         self.task = UnmanagedServerTask(self.context, sentinel)
 
     async def search(self, *times_s: float) -> list[str]:

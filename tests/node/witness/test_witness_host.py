@@ -39,7 +39,7 @@ from quorate.node.keys.certificate_signer import JoiningAuthority
 from quorate.node.quorum.witness_check import WitnessCheck
 from quorate.node.setup import join_witness
 from quorate.node.witness import witness_host
-from quorate.node.witness.files import WitnessFolder, find_folder, witness_root
+from quorate.node.witness.files import WitnessDirectory, find_directory, witness_root
 from quorate.node.witness.member_age import WitnessMemberAge
 from quorate.node.witness.status import leave_cluster, witness_states
 from quorate.node.witness.witness_host import WitnessedCluster
@@ -49,36 +49,36 @@ LIMIT_S = 60.0
 OWN = "the URL of the server that answers"
 
 
-def joined(root: Path) -> WitnessFolder:
+def joined(root: Path) -> WitnessDirectory:
     """Make the files that a witness host has about a cluster. It cannot reach the nodes of this cluster."""
     if not FilePaths(root).pki.exists():
         make_pki(FilePaths(root))
     key = pki.make_key()
     request = pki.make_request(key, "third").decode()
     certificate, authority, _ = JoiningAuthority(FilePaths(root)).witness_keys(request, "third", HERE)
-    folder = WitnessFolder(witness_root(FilePaths(root)) / "c")
+    directory = WitnessDirectory(witness_root(FilePaths(root)) / "c")
     files = {key_names.NODE_CA: authority.encode(), key_names.NODE: certificate.encode(), key_names.NODE_KEY: key}
-    pki.write_files(folder.pki, files)
+    pki.write_files(directory.pki, files)
     with socket.create_server((HERE, 0)) as free:
         port = free.getsockname()[1]
-    folder.write_record(
+    directory.write_record(
         WitnessRecord(
             cluster_id="c", cluster_name="alpha", profile="fast", name="third", address=HERE, peer_port=port, nodes=()
         )
     )
-    return folder
+    return directory
 
 
 @contextlib.asynccontextmanager
-async def connections(folder: WitnessFolder, count: int) -> AsyncIterator[list[asyncio.StreamReader]]:
+async def connections(directory: WitnessDirectory, count: int) -> AsyncIterator[list[asyncio.StreamReader]]:
     """Run the witness, and connect without TLS as soon as the witness listens."""
-    working = asyncio.create_task(WitnessedCluster(folder, "").run())
+    working = asyncio.create_task(WitnessedCluster(directory, "").run())
     readers, writers = list[asyncio.StreamReader](), list[asyncio.StreamWriter]()
     try:
         async with asyncio.timeout(LIMIT_S):
             while len(readers) < count:
                 try:
-                    reader, writer = await asyncio.open_connection(HERE, folder.record().peer_port)
+                    reader, writer = await asyncio.open_connection(HERE, directory.record().peer_port)
                 except ConnectionRefusedError:
                     await asyncio.sleep(0.01)  # there is no event when the witness begins to listen
                     continue
@@ -118,21 +118,21 @@ async def test_oldest_connection_is_closed_if_one_machine_opens_too_many(
 @pytest.mark.parametrize("rounds", range(5))
 async def test_connection_that_arrives_while_the_small_server_ends_is_closed(tmp_path: Path, rounds: int) -> None:
     """asyncio accepts a connection in one round of the event loop, and gives it an owner in later ones."""
-    folder = joined(tmp_path)
+    directory = joined(tmp_path)
     with socket.socket() as client:
-        async with WitnessedCluster(folder, "")._status_server("waiting"):
-            client.connect((HERE, folder.record().peer_port))
+        async with WitnessedCluster(directory, "")._status_server("waiting"):
+            client.connect((HERE, directory.record().peer_port))
             for _ in range(rounds):
                 await asyncio.sleep(0)
     gc.collect()  # an open socket warns now, and a warning fails the test
 
 
-def damaged(root: Path) -> WitnessFolder:
+def damaged(root: Path) -> WitnessDirectory:
     """Make a cluster beside the others whose record is half written; it comes first in every list."""
-    folder = WitnessFolder(witness_root(FilePaths(root)) / "a")
-    folder.path.mkdir(parents=True)
-    folder.record_path.write_bytes(b"{")
-    return folder
+    directory = WitnessDirectory(witness_root(FilePaths(root)) / "a")
+    directory.path.mkdir(parents=True)
+    directory.record_path.write_bytes(b"{")
+    return directory
 
 
 async def test_a_damaged_record_costs_no_other_cluster_its_vote(
@@ -161,9 +161,9 @@ async def test_damaged_record_prevents_no_command(tmp_path: Path) -> None:
     file_paths, broken, good = FilePaths(tmp_path), damaged(tmp_path), joined(tmp_path)
     found = (await witness_states(file_paths)).clusters
     assert [(state.cluster_name, state.state) for state in found] == [("a", "damaged"), ("alpha", "not served")]
-    assert (find_folder(file_paths, "Alpha"), find_folder(file_paths, "a")) == (good, broken)
+    assert (find_directory(file_paths, "Alpha"), find_directory(file_paths, "a")) == (good, broken)
     with pytest.raises(Refused, match="beta"):
-        find_folder(file_paths, "beta")
+        find_directory(file_paths, "beta")
     assert join_witness._free_port(file_paths) == join_witness.FIRST_PORT
     (problem,) = join_witness._port_problems(file_paths, good.record().peer_port)
     assert problem.code == "witness_port_taken"
@@ -175,20 +175,20 @@ async def test_running_witness_host_empties_the_log_of_its_member_if_it_is_too_l
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorate.node.log_size.CHECK_INTERVAL_S", 0.01)
-    folder = joined(tmp_path)
-    folder.log.touch()
-    os.truncate(folder.log, MAX_LOG_BYTES + 1)
-    async with connections(folder, 0), asyncio.timeout(LIMIT_S):
-        while folder.log.stat().st_size:  # noqa: ASYNC110 - a file reports no changes
+    directory = joined(tmp_path)
+    directory.log.touch()
+    os.truncate(directory.log, MAX_LOG_BYTES + 1)
+    async with connections(directory, 0), asyncio.timeout(LIMIT_S):
+        while directory.log.stat().st_size:  # noqa: ASYNC110 - a file reports no changes
             await asyncio.sleep(0.01)
 
 
 # ---------------------------------------------------------------- its certificate
 
 
-async def reported(root: Path, folder: WitnessFolder) -> Problem | None:
+async def reported(root: Path, directory: WitnessDirectory) -> Problem | None:
     """Return the warning of a node about the certificate of this witness host, as soon as the host answers."""
-    witness = QuorumSpec(kind="witness", path=f"{HERE}:{folder.record().peer_port}")
+    witness = QuorumSpec(kind="witness", path=f"{HERE}:{directory.record().peer_port}")
     async with asyncio.timeout(LIMIT_S):
         while True:
             node = WitnessCheck(FilePaths(root))
@@ -205,22 +205,22 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
     async with faces_world(tmp_path) as world:
         with monkeypatch.context() as constants:
             constants.setattr(pki, "NODE_DAYS", WARN_DAYS)
-            folder = joined(tmp_path)
-        before, key = folder.record(), (folder.pki / key_names.NODE_KEY).read_bytes()
-        async with connections(folder, 1):  # the witness host cannot reach any node
-            problem = await reported(tmp_path, folder)
+            directory = joined(tmp_path)
+        before, key = directory.record(), (directory.pki / key_names.NODE_KEY).read_bytes()
+        async with connections(directory, 1):  # the witness host cannot reach any node
+            problem = await reported(tmp_path, directory)
         assert problem is not None
         assert problem.code == "witness_certificate_expires"
         enrolled = EnrolledWitness(name="third", address=HERE, peer_port=before.peer_port, keys_number=1)
         await world.put((keys.WITNESS + pki.request_key_hash(pki.make_request(key, "third")), enrolled))
         server = ApiServer()
-        await server.start(world, None, [(HERE, 0)], TlsPaths.in_folder(FilePaths(tmp_path).pki))
-        folder.write_record(replace(before, nodes=(witnessed(1, api_port=server.ports[0], key=world.public_key),)))
-        async with connections(folder, 1), asyncio.timeout(LIMIT_S):
-            while await reported(tmp_path, folder) is not None:
+        await server.start(world, None, [(HERE, 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki))
+        directory.write_record(replace(before, nodes=(witnessed(1, api_port=server.ports[0], key=world.public_key),)))
+        async with connections(directory, 1), asyncio.timeout(LIMIT_S):
+            while await reported(tmp_path, directory) is not None:
                 pass
         await server.stop()
-    renewed = (folder.pki / key_names.NODE).read_bytes()
+    renewed = (directory.pki / key_names.NODE).read_bytes()
     assert pki.matches(renewed, key)
     assert (
         read_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).expires_at - datetime.now(UTC)
@@ -234,7 +234,7 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
     newer, older = MemberLog("a1", 70), MemberLog("a1", 60)
     async with faces_world(tmp_path) as world:
         server = ApiServer()
-        await server.start(world, None, [(HERE, 0)], TlsPaths.in_folder(FilePaths(tmp_path).pki))
+        await server.start(world, None, [(HERE, 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki))
         running = witnessed(1, api_port=server.ports[0], key=world.public_key)
         age = WitnessMemberAge(joined(tmp_path))
         assert await age.may_start(older, (running,), 0.0) == "start"
@@ -248,11 +248,11 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
         await server.stop()
 
 
-async def test_witness_host_notices_by_itself_that_only_the_folder_of_its_member_is_older(tmp_path: Path) -> None:
-    folder = joined(tmp_path)
-    await SeenWitnessLog(folder.seen_log).newest(MemberLog("a1", 70), note=True)
-    assert await WitnessMemberAge(folder).may_start(MemberLog("a1", 60), (), 0.0) == OlderLog((QUORUM_VOTER,))
-    assert await WitnessMemberAge(folder).may_start(MemberLog("a2", 60), (), 0.0) == "start", "it is a new member"
+async def test_witness_host_notices_by_itself_that_only_the_directory_of_its_member_is_older(tmp_path: Path) -> None:
+    directory = joined(tmp_path)
+    await SeenWitnessLog(directory.seen_log).newest(MemberLog("a1", 70), note=True)
+    assert await WitnessMemberAge(directory).may_start(MemberLog("a1", 60), (), 0.0) == OlderLog((QUORUM_VOTER,))
+    assert await WitnessMemberAge(directory).may_start(MemberLog("a2", 60), (), 0.0) == "start", "it is a new member"
 
 
 def test_report_of_missing_data_counts_only_for_the_members_that_it_names() -> None:
@@ -280,10 +280,10 @@ def witnessed(number: int, *, peer_port: int = 1, api_port: int = 1, key: str = 
 
 
 @contextlib.asynccontextmanager
-async def nodes_that_list(folder: WitnessFolder, *lists: str | None) -> AsyncIterator[None]:
+async def nodes_that_list(directory: WitnessDirectory, *lists: str | None) -> AsyncIterator[None]:
     """Give the witness a node for each URL that is listed as its only member; one for None is off."""
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    context.load_cert_chain(folder.pki / key_names.NODE, folder.pki / key_names.NODE_KEY)
+    context.load_cert_chain(directory.pki / key_names.NODE, directory.pki / key_names.NODE_KEY)
     async with contextlib.AsyncExitStack() as running:
         nodes = list[WitnessedNode]()
         for number, url in enumerate(lists, 1):
@@ -303,7 +303,7 @@ async def nodes_that_list(folder: WitnessFolder, *lists: str | None) -> AsyncIte
             else:
                 await running.enter_async_context(server)
             nodes.append(witnessed(number, peer_port=port))
-        folder.write_record(replace(folder.record(), nodes=tuple(nodes)))
+        directory.write_record(replace(directory.record(), nodes=tuple(nodes)))
         yield
 
 
@@ -315,18 +315,18 @@ async def refusal(root: Path, cluster: str, *, force: bool = False) -> tuple[str
 
 
 async def test_a_witness_that_is_stopped_stays_while_a_node_counts_its_vote(tmp_path: Path) -> None:
-    folder = joined(tmp_path)
-    async with nodes_that_list(folder, "https://other:1", f"https://{HERE}:{folder.record().peer_port}", None):
+    directory = joined(tmp_path)
+    async with nodes_that_list(directory, "https://other:1", f"https://{HERE}:{directory.record().peer_port}", None):
         assert (await refusal(tmp_path, "alpha"))[0] == "witness_votes"
         assert (await refusal(tmp_path, "alpha", force=True))[0] == "witness_votes"
-    assert folder.record_path.exists()
+    assert directory.record_path.exists()
 
 
 async def test_a_witness_leaves_when_most_nodes_count_no_vote_of_it(tmp_path: Path) -> None:
-    folder = joined(tmp_path)
-    async with nodes_that_list(folder, "https://other:1", "https://other:1", None):
+    directory = joined(tmp_path)
+    async with nodes_that_list(directory, "https://other:1", "https://other:1", None):
         await leave_cluster(FilePaths(tmp_path), "alpha", force=False)
-    assert not folder.path.exists()
+    assert not directory.path.exists()
 
 
 @pytest.mark.parametrize(("second", "leaves"), [("https://other:1", True), (None, False)])
@@ -334,32 +334,32 @@ async def test_own_member_that_lists_itself_counts_only_if_too_few_nodes_answer(
     tmp_path: Path, second: str | None, *, leaves: bool
 ) -> None:
     """A removed member can end before it learns of its removal. It runs for a moment after each of its restarts."""
-    folder = joined(tmp_path)
-    async with nodes_that_list(folder, "https://other:1", second, OWN):
-        record = folder.record()
-        folder.write_record(replace(record, nodes=record.nodes[:2], peer_port=record.nodes[2].peer_port))
+    directory = joined(tmp_path)
+    async with nodes_that_list(directory, "https://other:1", second, OWN):
+        record = directory.record()
+        directory.write_record(replace(record, nodes=record.nodes[:2], peer_port=record.nodes[2].peer_port))
         if leaves:
             await leave_cluster(FilePaths(tmp_path), "alpha", force=False)
         else:
             assert (await refusal(tmp_path, "alpha", force=True))[0] == "witness_votes"
-    assert folder.path.exists() != leaves
+    assert directory.path.exists() != leaves
 
 
 async def test_witness_leaves_only_by_force_if_too_few_nodes_answer(tmp_path: Path) -> None:
-    folder = joined(tmp_path)
-    async with nodes_that_list(folder, "https://other:1", None):
+    directory = joined(tmp_path)
+    async with nodes_that_list(directory, "https://other:1", None):
         code, what = await refusal(tmp_path, "alpha")
         assert (code, "no response from node2" in what) == ("witness_vote_unknown", True)
         await leave_cluster(FilePaths(tmp_path), "alpha", force=True)
-    assert not folder.path.exists()
+    assert not directory.path.exists()
 
 
 async def test_a_damaged_cluster_is_left_by_force_alone(tmp_path: Path) -> None:
-    folder = damaged(tmp_path)
+    directory = damaged(tmp_path)
     code, what = await refusal(tmp_path, "a")
-    assert (code, str(folder.record_path) in what) == ("witness_vote_unchecked", True)
+    assert (code, str(directory.record_path) in what) == ("witness_vote_unchecked", True)
     await leave_cluster(FilePaths(tmp_path), "a", force=True)
-    assert not folder.path.exists()
+    assert not directory.path.exists()
 
 
 async def test_a_cluster_that_was_left_ends_its_member_in_its_own_time(tmp_path: Path) -> None:

@@ -43,9 +43,9 @@ def test_route_to_a_node_moves_unless_the_node_itself_answers(
         writer.close()
 
     async def test_route() -> None:
-        folder = foreign.pki if program == "foreign certificate" else own.pki
+        directory = foreign.pki if program == "foreign certificate" else own.pki
         tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        tls.load_cert_chain(folder / key_names.NODE, folder / key_names.NODE_KEY)
+        tls.load_cert_chain(directory / key_names.NODE, directory / key_names.NODE_KEY)
         server = await asyncio.start_server(serve, spec.fabric_address, 0, ssl=None if program == "no tls" else tls)
         port = server.sockets[0].getsockname()[1]
         node = replace(witnessed_node(spec), addresses={"a": neighbour.own}, peer_port=port)

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.log_end import UnreadableLog, has_taken_other_id, read_log_end
-from quorate.files.paths import flush_folder, make_folder
+from quorate.files.paths import fsync_directory, make_folder
 
 _PAGE: Final = struct.Struct("=QHHI")
 """Page header: ID, flags, element count, overflow pages."""
@@ -81,7 +81,7 @@ def copy_for_new_cluster(source: Path, target: Path) -> None:
         if b"term" in meta:  # since etcd 3.5
             os.pwrite(tree.descriptor, _NUMBER.pack(1), meta[b"term"])
         os.fsync(tree.descriptor)
-    flush_folder(path.parent)
+    fsync_directory(path.parent)
 
 
 class _Tree:

@@ -19,7 +19,7 @@ class Account:
     """A local user account."""
 
     name: str
-    folder: str
+    home: str
     user: int
     group: int
 

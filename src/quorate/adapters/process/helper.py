@@ -137,9 +137,9 @@ class _Helper:
         left_s = lease.lease_until_s + lease.end_limit_s + SLACK_S - now_s
         if left_s > 0:
             return min(left_s, LEASE_CHECK_S)
-        for folder in self._control_groups.values():
+        for directory in self._control_groups.values():
             with contextlib.suppress(OSError):
-                kill_processes_in(folder)
+                kill_processes_in(directory)
         for handle in self._sandboxes.values():
             with contextlib.suppress(ProcessLookupError):
                 signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
@@ -212,7 +212,7 @@ class _Helper:
     def _forget_sandbox(self, handle: int) -> None:
         self._poll.unregister(handle)
         os.close(handle)
-        if (folder := self._control_groups.pop(handle, None)) is not None:
+        if (directory := self._control_groups.pop(handle, None)) is not None:
             with contextlib.suppress(OSError):  # the host does this, too, unless it is stopped
-                kill_processes_in(folder)
+                kill_processes_in(directory)
         self._sandboxes = {pid: other for pid, other in self._sandboxes.items() if other != handle}

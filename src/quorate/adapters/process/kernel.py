@@ -152,9 +152,9 @@ def mount(source: str, target: str, kind: str, flags: int) -> None:
     _raise_on_error(result, "mount")
 
 
-def change_root(folder: str) -> None:
+def change_root(directory: str) -> None:
     """Pivot the root of the mount namespace to a mount point, and detach the old root."""
-    os.chdir(folder)
+    os.chdir(directory)
     _raise_on_error(_LIBRARY.pivot_root(b".", b"."), "pivot_root")
     _raise_on_error(_LIBRARY.umount2(b".", _MNT_DETACH), "umount2")
     os.chdir("/")

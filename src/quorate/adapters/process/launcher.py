@@ -59,7 +59,7 @@ class Launch(LocalValue, kw_only=True):
     """
 
     arguments: tuple[str, ...]
-    working_folder: str
+    working_directory: str
     environment: dict[str, str]
     user: str = ""
     log_path: str = ""
@@ -243,7 +243,7 @@ class Launcher:
         async with self._opening:
             sandbox = await open_machine_sandbox(self._helper, parent)
         self._keep(sandbox)
-        return await _registered(sandbox, register(sandbox.folder))
+        return await _registered(sandbox, register(sandbox.directory))
 
     async def launch(
         self, launch: Launch, register: Registration, on_line: Callable[[str], None] = lambda _: None
@@ -302,29 +302,29 @@ class Launcher:
     def _pass_on_output(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
     ) -> ProgramOutput:
-        folder = str(Path(request.log_path).parent) if request.log_path else ""
-        outputs = self._outputs.setdefault(folder, set())
+        directory = str(Path(request.log_path).parent) if request.log_path else ""
+        outputs = self._outputs.setdefault(directory, set())
         helper = self._helper
-        if folder:
-            helper = self._log_helpers.get(folder) or self._start_log_helper(folder)
+        if directory:
+            helper = self._log_helpers.get(directory) or self._start_log_helper(directory)
         output = ProgramOutput(pipe, request, secrets, on_line)
         outputs.add(output)
-        output.ended.add_done_callback(lambda _: self._forget_output(folder, output))
+        output.ended.add_done_callback(lambda _: self._forget_output(directory, output))
         output.send_to(helper)
         return output
 
-    def _start_log_helper(self, folder: str) -> Helper:
+    def _start_log_helper(self, directory: str) -> Helper:
         def hand_over() -> None:
-            for output in self._outputs[folder]:
+            for output in self._outputs[directory]:
                 output.send_to(helper)
 
-        helper = self._log_helpers[folder] = Helper(None, hand_over)
+        helper = self._log_helpers[directory] = Helper(None, hand_over)
         return helper
 
-    def _forget_output(self, folder: str, output: ProgramOutput) -> None:
-        self._outputs[folder].discard(output)
-        if folder and not self._outputs[folder] and folder in self._log_helpers:
-            self._log_helpers.pop(folder).close()
+    def _forget_output(self, directory: str, output: ProgramOutput) -> None:
+        self._outputs[directory].discard(output)
+        if directory and not self._outputs[directory] and directory in self._log_helpers:
+            self._log_helpers.pop(directory).close()
 
 
 async def _registered(sandbox: Sandbox, registration: Awaitable[None]) -> Sandbox:
@@ -349,7 +349,7 @@ def _request(launch: Launch) -> StartProgram:
     request = StartProgram(
         sandbox=0,
         arguments=list(launch.arguments),
-        working_folder=launch.working_folder,
+        working_folder=launch.working_directory,
         environment=launch.environment,
         user=launch.user,
         open_files=launch.open_files,

@@ -29,8 +29,8 @@ from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartPr
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.files.control_groups import (
     SANDBOX_PREFIX,
+    cgroup_directory_of,
     end_control_group,
-    folder_of_process,
     kill_processes_in,
     processes_in,
 )
@@ -43,11 +43,11 @@ LAST_CHECK_S: Final = 0.1
 class MachineSandbox(Sandbox):
     """A running machine sandbox, created by `open_machine_sandbox`. `pid` is its guard's PID."""
 
-    def __init__(self, helper: Helper, pid: int, guard_input: int, folder: Path) -> None:
-        self._events = os.open(folder / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)
+    def __init__(self, helper: Helper, pid: int, guard_input: int, directory: Path) -> None:
+        self._events = os.open(directory / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)
         status, status_end = os.pipe()  # the parent of each program writes its exit status here
         super().__init__(helper, pid, status_end, status)
-        self.folder = folder
+        self.directory = directory
         """The sandbox's cgroup directory."""
         self._guard_input = guard_input
         self._pause_s = FIRST_CHECK_S
@@ -58,18 +58,18 @@ class MachineSandbox(Sandbox):
 
     @property
     def is_empty(self) -> bool:
-        return not self._starting and not self._programs and not processes_in(self.folder)
+        return not self._starting and not self._programs and not processes_in(self.directory)
 
     def contains(self, pid: int) -> bool:
-        return folder_of_process(pid) == self.folder
+        return cgroup_directory_of(pid) == self.directory
 
     def adopt(self) -> None:
-        self._helper.send(AdoptSandbox(self.pid, str(self.folder)), (os.dup(self._handle),))
+        self._helper.send(AdoptSandbox(self.pid, str(self.directory)), (os.dup(self._handle),))
 
     async def start(self, program: StartProgram, output: int) -> tuple[int, asyncio.Future[int | None]]:
         if program.groups:  # the program would leave the sandbox's cgroup
             raise LaunchFailed("a program that sees the processes of the machine cannot have limits")
-        return await super().start(replace(program, groups=[str(self.folder / "cgroup.procs")]), output)
+        return await super().start(replace(program, groups=[str(self.directory / "cgroup.procs")]), output)
 
     def send_signals(self, target: int, *signals: int) -> None:
         for pid, handle in self._handles().items():
@@ -82,16 +82,16 @@ class MachineSandbox(Sandbox):
     def _handles(self) -> dict[int, int]:
         """Return a pidfd for each process of the sandbox. Safe against PID reuse."""
         handles: dict[int, int] = {}
-        for pid in set(processes_in(self.folder)):
+        for pid in set(processes_in(self.directory)):
             with contextlib.suppress(OSError):
                 handles[pid] = os.pidfd_open(pid)
-        for pid in handles.keys() - processes_in(self.folder):
+        for pid in handles.keys() - processes_in(self.directory):
             os.close(handles.pop(pid))
         return handles
 
     def kill(self) -> None:
         if self.running:
-            kill_processes_in(self.folder)
+            kill_processes_in(self.directory)
             super().kill()
 
     def _changed(self) -> None:
@@ -112,7 +112,7 @@ class MachineSandbox(Sandbox):
         if not self.running:
             return
         loop.remove_reader(self._handle)
-        if not end_control_group(self.folder):
+        if not end_control_group(self.directory):
             loop.call_later(self._pause_s, self._end)
             self._pause_s = min(2 * self._pause_s, LAST_CHECK_S)
             return
@@ -124,23 +124,23 @@ class MachineSandbox(Sandbox):
 
     def close(self) -> None:
         deadline_s = time.monotonic() + END_LIMIT_S
-        while self.running and not end_control_group(self.folder) and time.monotonic() < deadline_s:
+        while self.running and not end_control_group(self.directory) and time.monotonic() < deadline_s:
             time.sleep(FIRST_CHECK_S)
         super().close()
 
 
 async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
     """Create a cgroup below `parent`, and its guard process. Raises LaunchFailed."""
-    folder = parent / f"{SANDBOX_PREFIX}{uuid.uuid4().hex[:12]}"
+    directory = parent / f"{SANDBOX_PREFIX}{uuid.uuid4().hex[:12]}"
 
     def make(helper: Helper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
         os.close(guard_output)
         try:
-            folder.mkdir()  # only now, because the guard removes it if the host dies
-            return MachineSandbox(helper, pid, guard_input, folder)
+            directory.mkdir()  # only now, because the guard removes it if the host dies
+            return MachineSandbox(helper, pid, guard_input, directory)
         except OSError as problem:
             os.close(guard_input)
             os.waitpid(pid, 0)
-            raise LaunchFailed(f"the cgroup {folder} cannot be created: {problem}") from problem
+            raise LaunchFailed(f"the cgroup {directory} cannot be created: {problem}") from problem
 
-    return await open_sandbox(helper, OpenSandbox(str(folder)), make)
+    return await open_sandbox(helper, OpenSandbox(str(directory)), make)

@@ -117,9 +117,14 @@ class Output:
                 if rotate:
                     with contextlib.suppress(OSError):
                         os.rename(
-                            location.name, f"{location.name}.1", src_dir_fd=location.folder, dst_dir_fd=location.folder
+                            location.name,
+                            f"{location.name}.1",
+                            src_dir_fd=location.directory,
+                            dst_dir_fd=location.directory,
                         )
-                self._file = open_regular(location.folder, location.name, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
+                self._file = open_regular(
+                    location.directory, location.name, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640
+                )
                 status = os.fstat(self._file)
                 if status.st_nlink > 1 and not location.guarded:
                     raise UnsafePath(
@@ -147,11 +152,11 @@ class Output:
         path = Path(self._path)
         try:
             with self._account.impersonate():
-                folder = os.open(path.parent, os.O_PATH | os.O_DIRECTORY)  # links lead only where the user may go
+                directory = os.open(path.parent, os.O_PATH | os.O_DIRECTORY)  # links lead only where the user may go
                 try:
-                    yield FileLocation(folder, path.name, guarded=True)
+                    yield FileLocation(directory, path.name, guarded=True)
                 finally:
-                    os.close(folder)
+                    os.close(directory)
         except PermissionError as problem:
             user = self._account.name
             why = f"user {user} cannot write to it, and root does not write to a directory that other users can change"

@@ -207,7 +207,7 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int, d
         if request.user:
             step = f"user {request.user}"
             account = Account.of(request.user)
-            environment.setdefault("HOME", account.folder)
+            environment.setdefault("HOME", account.home)
             environment.setdefault("USER", account.name)
             if request.socket:
                 with contextlib.suppress(OSError):  # most programs do not need the socket

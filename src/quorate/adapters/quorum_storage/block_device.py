@@ -166,13 +166,13 @@ class BlockDevice:
         await self.worker.run(self.medium.require_unused)
         try:
             await self.worker.run(lambda: self._take_reservation(first_key, seen))
-            key, folder = await self.worker.run(lambda: self._mount(first_key), MOUNT_LIMIT_S)
+            key, directory = await self.worker.run(lambda: self._mount(first_key), MOUNT_LIMIT_S)
             claim = await self.worker.run(lambda: self._write_claim(key, cluster, newest, known=known))
         except BaseException:
             # A device that had no reservation may be the wrong one, and is left without a reservation.
             await self.worker.clean_up(lambda: self.release_control(first_key, for_good=seen is None))
             raise
-        return DeviceControl(self, key, claim, folder)
+        return DeviceControl(self, key, claim, directory)
 
     # The methods below run in a thread.
 
@@ -259,13 +259,13 @@ class BlockDevice:
 class DeviceControl:
     """Implements `Control` for a node that holds the reservation of the device."""
 
-    def __init__(self, device: BlockDevice, key: ClaimKey, claim: Claim, folder: str) -> None:
+    def __init__(self, device: BlockDevice, key: ClaimKey, claim: Claim, directory: str) -> None:
         self._device = device
         self._key = key
         self._lost = self._given_up = False
         self.claim = claim
         self.descriptors = device.medium.descriptors
-        self.data_dir = f"{folder}/member"
+        self.data_dir = f"{directory}/member"
 
     async def renew(self, progress: Progress) -> None:
         """Increment the renewal counter, and write the member's progress if it advanced. Raises StorageLost."""

@@ -25,7 +25,7 @@ from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.worker import Worker
 from quorate.files.mounts import Mount, mount_of
 from quorate.files.path_rights import change_problem, link_problem, replace_problem
-from quorate.files.paths import flush_shared_folder, read_start
+from quorate.files.paths import read_start, try_fsync_directory
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
@@ -154,7 +154,7 @@ class Directory:
         claim = replace(wanted, progress=former.progress if former is not None else Progress())
         self.write_claim(claim, yielded=False, is_first=former is None and not known)
         (self.path / "member").mkdir(mode=0o700, exist_ok=True)
-        flush_shared_folder(self.path)  # the first claim has created both entries
+        try_fsync_directory(self.path)  # the first claim has created both entries
         return claim
 
     def _held_problem(self) -> Problem:

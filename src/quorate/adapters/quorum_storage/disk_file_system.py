@@ -15,7 +15,7 @@ from typing import Final
 
 from quorate.adapters import file_systems
 from quorate.adapters.disk_ids import read_tag
-from quorate.files.paths import flush_folder
+from quorate.files.paths import fsync_directory
 from quorate.model.problems import Problem, error
 
 PROGRESS_FILE: Final = "quorate-progress"
@@ -60,11 +60,11 @@ class DiskFileSystem:
             return
         if not may_write:
             with contextlib.suppress(OSError):  # after errors, XFS has shut itself down, and opens nothing
-                folder = os.open(self._root(), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+                directory = os.open(self._root(), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
                 try:
-                    file_systems.shut_down_at(folder)
+                    file_systems.shut_down_at(directory)
                 finally:
-                    os.close(folder)
+                    os.close(directory)
         (mount,), self.descriptors = self.descriptors, ()
         os.close(mount)
 
@@ -84,7 +84,7 @@ class DiskFileSystem:
         finally:
             os.close(descriptor)
         if is_first:
-            flush_folder(self._root())
+            fsync_directory(self._root())
 
     def _root(self) -> Path:
         if not self.descriptors:

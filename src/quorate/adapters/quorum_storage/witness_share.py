@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage.worker import Worker
-from quorate.files.paths import flush_shared_folder, locate_file, open_regular, read_start
+from quorate.files.paths import locate_file, open_regular, read_start, try_fsync_directory
 from quorate.model.base import decode, encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import MAX_RECORD_BYTES, LightRecord
@@ -69,9 +69,9 @@ class Share:
         trial = self._share / f".trial-{secrets.token_hex(4)}"
         try:
             first, second = trial / "first", trial / "second"
-            for folder in (first, second):
-                folder.mkdir(parents=True)
-                _write_through(folder / "record", b"trial")
+            for directory in (first, second):
+                directory.mkdir(parents=True)
+                _write_through(directory / "record", b"trial")
             first.rename(trial / "one")
             try:
                 second.rename(trial / "one")
@@ -93,7 +93,7 @@ class Share:
         found = self._generations()
         if not found:
             return None
-        path = self._folder(found[-1]) / "record"
+        path = self._directory(found[-1]) / "record"
         return decode(read_start(str(path), MAX_RECORD_BYTES), LightRecord, str(path))
 
     def _swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
@@ -101,34 +101,34 @@ class Share:
             return False
         if not self._path.is_dir():
             self._path.mkdir(exist_ok=True)
-            flush_shared_folder(self._share)
+            try_fsync_directory(self._share)
         made = self._path / f".new-{secrets.token_hex(8)}"
         made.mkdir()
         try:
             _write_through(made / "record", encode(wanted))
             try:
-                made.rename(self._folder(wanted.generation))
+                made.rename(self._directory(wanted.generation))
             except OSError:
-                if self._folder(wanted.generation).is_dir():
+                if self._directory(wanted.generation).is_dir():
                     return self._read() == wanted  # a retransmitted rename fails although the first one succeeded
                 raise
         finally:
             shutil.rmtree(made, ignore_errors=True)
-        flush_shared_folder(self._path)
+        try_fsync_directory(self._path)
         for generation in self._generations()[:-KEPT_GENERATIONS]:
-            shutil.rmtree(self._folder(generation), ignore_errors=True)
+            shutil.rmtree(self._directory(generation), ignore_errors=True)
         return True
 
-    def _folder(self, generation: int) -> Path:
+    def _directory(self, generation: int) -> Path:
         return self._path / f"{PREFIX}{generation}"
 
 
 def _write_through(path: Path, content: bytes) -> None:
     with locate_file(str(path), follow=False) as location:
-        descriptor = open_regular(location.folder, location.name, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+        descriptor = open_regular(location.directory, location.name, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
     try:
         os.write(descriptor, content)
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
-    flush_shared_folder(path.parent)
+    try_fsync_directory(path.parent)

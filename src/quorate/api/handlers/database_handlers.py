@@ -10,7 +10,7 @@ from quorate.core.reasons import node_name
 from quorate.core.unmanaged import running_servers
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
-from quorate.model.resources.database_jobs import DATA_FOLDER, JOB_VERB, DatabaseJob, DatabaseJobRequest, with_group
+from quorate.model.resources.database_jobs import DATA_DIRECTORY, JOB_VERB, DatabaseJob, DatabaseJobRequest, with_group
 from quorate.model.resources.node_values import values_on
 
 
@@ -25,12 +25,12 @@ async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
         raise Refused(servers)
     data, timeline = own_history(context.view, spec)
     others = (known.record for known in context.view.resources.values() if known.record.id != spec.id)
-    folders = tuple(
-        str(values_on(one.properties, str(context.node)).get("data_folder", DATA_FOLDER))
+    directories = tuple(
+        str(values_on(one.properties, str(context.node)).get("data_folder", DATA_DIRECTORY))
         for one in others
         if one.type == spec.type
     )
-    request = replace(request, own_data=data, own_timeline=timeline, other_folders=folders)
+    request = replace(request, own_data=data, own_timeline=timeline, other_folders=directories)
     answer = await context.control(spec.id, JOB_VERB, msgspec.to_builtins(request))
     if answer.problem:
         node = node_name(context.view, context.node)

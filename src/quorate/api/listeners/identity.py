@@ -42,7 +42,7 @@ class TlsPaths(LocalValue):
     user_authority: Path
 
     @staticmethod
-    def in_folder(pki: Path) -> TlsPaths:
+    def in_directory(pki: Path) -> TlsPaths:
         """Return the paths in a node's `pki` directory."""
         return TlsPaths(pki / "api.pem", pki / "api.key", pki / "node-ca.pem", pki / "user-ca.pem")
 

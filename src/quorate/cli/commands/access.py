@@ -62,17 +62,17 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
       quorate user certificate ann --role operator
     """
     from quorate.adapters import pki
-    from quorate.adapters.profiles import Profile, file_name, new_folder, write_files
+    from quorate.adapters.profiles import Profile, file_name, new_directory, write_files
     from quorate.schema.objects import ClusterStatus
     from quorate.schema.users import IssuedCertificate, UserCertificateRequest
 
     if not folder:
         folder = file_name(f"{session.fetch(ClusterStatus, 'cluster').name}-{name}")
-    folder_path = Path(folder)
+    directory_path = Path(folder)
     key = pki.make_key()
     request = pki.make_request(key, "user").decode()
     request_body = UserCertificateRequest(name=name, role=role, certificate_request=request, days=days)
-    with new_folder(folder_path) as opened:
+    with new_directory(directory_path) as opened:
         issued = session.cluster.ask(IssuedCertificate, "POST", "users", body=request_body)
         profile = Profile(
             cluster=issued.cluster,
@@ -85,13 +85,13 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
         write_files(opened, profile)
     if session.as_json:
         return session.print_json(
-            {"name": name, "role": role, "expires_at": issued.expires_at, "folder": str(folder_path)}
+            {"name": name, "role": role, "expires_at": issued.expires_at, "folder": str(directory_path)}
         )
     from quorate.output.times import plain_time
 
     say(f"{name} can use cluster {issued.cluster} with the role {role} until {plain_time(issued.expires_at)} UTC")
     say(
-        f"next: copy the folder {folder_path} to ~/.config/quorate/profiles on the machine of {name}, then delete "
+        f"next: copy the folder {directory_path} to ~/.config/quorate/profiles on the machine of {name}, then delete "
         f"it here"
     )
 

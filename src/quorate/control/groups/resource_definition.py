@@ -284,7 +284,7 @@ def change_resource(
 
 
 def _in_use_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    checks = (_address_problems, _data_folder_problems, _port_problems)
+    checks = (_address_problems, _data_directory_problems, _port_problems)
     return [problem for check in checks for problem in check(view, manifest, spec)]
 
 
@@ -304,20 +304,20 @@ def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) ->
     ]
 
 
-def _data_folder_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+def _data_directory_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
     """Return a problem if another replicated resource has the same data directory, such as the default one."""
     return [
         error(
             "data_folder_in_use",
             where=f"properties.{one.name}",
             resource=view.full_name(other),
-            folder=folder,
+            folder=directory,
             property=one.name,
         )
         for one in manifest.properties
-        if one.holds_data and manifest.is_replicated and (folder := spec.properties.get(one.name, one.default))
+        if one.holds_data and manifest.is_replicated and (directory := spec.properties.get(one.name, one.default))
         for other in (known.record for known in view.stored_resources.values())
-        if other.type == spec.type and other.id != spec.id and other.properties.get(one.name, one.default) == folder
+        if other.type == spec.type and other.id != spec.id and other.properties.get(one.name, one.default) == directory
     ]
 
 

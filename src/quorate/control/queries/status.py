@@ -219,8 +219,8 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
         if (adoption := known.record.adoption) is not None and resource in view.resources:
             spec, node = view.resources[resource].record, node_name(view, adoption.node)
             where, group = f"resource.{view.resource_name(spec)}", view.groups[spec.group].record.name
-            folder = adoption.folder or "the data directory"
-            found.append(warning("adoption_pending", where=where, group=group, node=node, folder=folder))
+            directory = adoption.folder or "the data directory"
+            found.append(warning("adoption_pending", where=where, group=group, node=node, folder=directory))
     for resource in sorted(view.replicas.keys() & view.resources.keys()):
         spec = view.resources[resource].record
         name, group = view.resource_name(spec), view.groups[spec.group].record.name

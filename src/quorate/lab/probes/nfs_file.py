@@ -28,7 +28,7 @@ def _library() -> ctypes.CDLL:
 class NfsFile:
     """An open file on an NFS share. Every method raises OSError on timeout."""
 
-    def __init__(self, host: str, port: int, folder: str, name: str, *, limit_s: float = 1.0) -> None:
+    def __init__(self, host: str, port: int, directory: str, name: str, *, limit_s: float = 1.0) -> None:
         """Connect to the server and open `name` in the exported directory, creating it if necessary."""
         # libnfs waits a long time for an unreachable machine. Fail fast, so that the caller can retry.
         socket.create_connection((host, port), timeout=CONNECTION_LIMIT_S).close()
@@ -39,14 +39,14 @@ class NfsFile:
         self._context = ctypes.c_void_p(self._library.nfs_init_context())
         self._file = ctypes.c_void_p()
         try:
-            url = f"nfs://{host}{folder}/{name}?version={NFS_VERSION}&nfsport={port}&auto-traverse-mounts=0"
+            url = f"nfs://{host}{directory}/{name}?version={NFS_VERSION}&nfsport={port}&auto-traverse-mounts=0"
             self._library.nfs_parse_url_full.restype = ctypes.c_void_p
             self._library.nfs_destroy_url(
                 ctypes.c_void_p(self._library.nfs_parse_url_full(self._context, url.encode()))
             )
             self._library.nfs_set_autoreconnect(self._context, 0)
             self._library.nfs_set_timeout(self._context, int(limit_s * 1000))
-            self._call("mount", host.encode(), folder.encode())
+            self._call("mount", host.encode(), directory.encode())
             try:
                 self._open(name, os.O_RDWR)
             except FileNotFoundError:

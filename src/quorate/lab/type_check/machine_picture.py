@@ -37,16 +37,16 @@ def take_picture() -> frozenset[Part]:
 
 
 def _processes() -> Iterator[Part]:
-    for folder in Path("/proc").iterdir():
-        if not folder.name.isdigit() or int(folder.name) == os.getpid():
+    for directory in Path("/proc").iterdir():
+        if not directory.name.isdigit() or int(directory.name) == os.getpid():
             continue
         try:
-            words = (folder / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
-            state = (folder / "stat").read_text().rpartition(")")[2].split()[0]
+            words = (directory / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
+            state = (directory / "stat").read_text().rpartition(")")[2].split()[0]
         except OSError:
             continue  # the process has already exited
         if words and state != "Z" and not any(own in words for own in OWN_PROCESSES):
-            yield Part("process", words, int(folder.name))
+            yield Part("process", words, int(directory.name))
 
 
 def _network() -> Iterator[Part]:

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.lab.backends import base_environment
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.type_check.trial import TrialAnswer, TrialRequest
 from quorate.model.base import decode, encode
@@ -42,11 +42,11 @@ def check_on_machine(
     try:
         target = manifest.name
         if file is not None:
-            shutil.copyfile(file, lab.folder / SHARED_FOLDER / file.name)
+            shutil.copyfile(file, lab.directory / SHARED_DIRECTORY / file.name)
             target = f"{SHARED_POINT}/{file.name}"
         return tuple(run_trial_on(lab, target, properties, say))
     finally:
-        clear(lab.folder)
+        clear(lab.directory)
 
 
 def run_trial_on(

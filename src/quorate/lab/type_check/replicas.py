@@ -88,7 +88,7 @@ class Clients:
         words = self._command(*shell_command(_WRITE_EACH, self._commands.write))
         with (
             contextlib.suppress(BrokenPipeError),  # the check was interrupted, and the machine is gone
-            (self._lab.folder / "clients.log").open("ab") as log,
+            (self._lab.directory / "clients.log").open("ab") as log,
             subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True) as shell,
         ):
             assert shell.stdin is not None
@@ -309,7 +309,7 @@ def check_replicas(
             trial = ReplicaTrial(scenario, GROUP, random.Random(seed))
             return let_fail(trial, clients, rounds, say, may_lose=not manifest.keeps_acknowledged_changes)
     finally:
-        clear(lab.folder)
+        clear(lab.directory)
 
 
 def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str]) -> None:

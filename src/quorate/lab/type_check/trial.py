@@ -49,7 +49,7 @@ INTERRUPTIONS: Final = (0.0, 0.3, 0.7)
 VALUES_LIMIT: Final = 8
 """Maximum number of properties that get an invalid value."""
 
-SHARED_FOLDERS: Final = ("/home", "/mnt", "/opt", "/root", "/srv", "/usr", "/var/cache", "/var/spool", "/var/www")
+SHARED_DIRECTORIES: Final = ("/home", "/mnt", "/opt", "/root", "/srv", "/usr", "/var/cache", "/var/spool", "/var/www")
 """Host directories that a machine without its own disk would modify."""
 SOLVED_BY_UNKNOWN: Final = 'add "unknown" to handle_kinds. Then the group starts elsewhere only after proof'
 
@@ -402,13 +402,13 @@ def _prepare_machine() -> None:
     """
     if Path("/run/systemd/system").exists():
         return
-    for folder in map(Path, SHARED_FOLDERS):
-        if folder.is_dir() and not folder.is_symlink():
-            upper, work = (Path("/run/lab/trial", part, folder.name) for part in ("upper", "work"))
+    for directory in map(Path, SHARED_DIRECTORIES):
+        if directory.is_dir() and not directory.is_symlink():
+            upper, work = (Path("/run/lab/trial", part, directory.name) for part in ("upper", "work"))
             for made in (upper, work):
                 made.mkdir(parents=True)
-            options = f"lowerdir={folder},upperdir={upper},workdir={work}"
-            subprocess.run(("mount", "-t", "overlay", "-o", options, "overlay", str(folder)), check=True)
+            options = f"lowerdir={directory},upperdir={upper},workdir={work}"
+            subprocess.run(("mount", "-t", "overlay", "-o", options, "overlay", str(directory)), check=True)
     Path("/run/resource-agents").mkdir()
     with contextlib.suppress(FileNotFoundError):
         subprocess.run(("systemd-tmpfiles", "--create", "--prefix=/run"), check=False, capture_output=True)

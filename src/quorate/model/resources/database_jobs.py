@@ -9,7 +9,7 @@ from quorate.model.base import Value
 
 DATABASE_TYPE: Final = "postgresql"
 """The resource type that has such jobs, and that can adopt other data."""
-DATA_FOLDER: Final = "/var/lib/postgresql/quorate"
+DATA_DIRECTORY: Final = "/var/lib/postgresql/quorate"
 NO_BACKUPS: Final = "this database has no backups; set its property backup_options"
 JOB_VERB: Final = "job"
 """The type's operation that takes a `DatabaseJobRequest` and returns a `DatabaseJob`."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from quorate.files.paths import flush_folder, make_folder
+from quorate.files.paths import fsync_directory, make_folder
 from quorate.model.base import Damaged, Value, decode, encode
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused, error
@@ -61,7 +61,7 @@ def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
     finally:
         os.close(descriptor)
     temporary.replace(path)
-    flush_folder(path.parent)
+    fsync_directory(path.parent)
 
 
 def load_identity(file_paths: FilePaths) -> Identity | None:

@@ -11,7 +11,7 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from quorate.files.paths import flush_folder
+from quorate.files.paths import fsync_directory
 from quorate.files.unit_permissions import block_units
 from quorate.node.config.paths import FilePaths
 
@@ -26,8 +26,8 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     """
     if file_paths.is_machine:
         block_units()
-    for folder in file_paths.replica_keys:
-        shutil.rmtree(folder, ignore_errors=True)
+    for directory in file_paths.replica_keys:
+        shutil.rmtree(directory, ignore_errors=True)
     state = file_paths.state
     target = _free_path(state.parent, f"{state.name}.{ARCHIVE_PREFIX}{suffix}")
     try:
@@ -36,24 +36,24 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
         if not state.is_mount():
             raise
     else:
-        flush_folder(state.parent)  # otherwise, the machine would be a node again after a power loss
+        fsync_directory(state.parent)  # otherwise, the machine would be a node again after a power loss
         return target
     inside = _free_path(state, ARCHIVE_PREFIX + suffix)
     inside.mkdir(mode=0o700)
     entries = [entry for entry in state.iterdir() if not entry.name.startswith(ARCHIVE_PREFIX)]
     for entry in sorted(entries, key=lambda entry: entry != file_paths.identity):
         entry.rename(inside / entry.name)
-    flush_folder(inside)
-    flush_folder(state)
+    fsync_directory(inside)
+    fsync_directory(state)
     return inside
 
 
-def _free_path(folder: Path, name: str) -> Path:
-    """Return an unused path for `name` in `folder`, with a numeric suffix if needed."""
-    path, number = folder / name, 1
+def _free_path(directory: Path, name: str) -> Path:
+    """Return an unused path for `name` in `directory`, with a numeric suffix if needed."""
+    path, number = directory / name, 1
     while path.exists():
         number += 1
-        path = folder / f"{name}.{number}"
+        path = directory / f"{name}.{number}"
     return path
 
 

@@ -24,7 +24,7 @@ from quorate.core.authority.authority_view import Known
 from quorate.core.authority.timings import PROFILES, Timings
 from quorate.core.membership.etcd_versions import etcd_versions, step_problems
 from quorate.core.quorum.votes import MAX_VOTERS
-from quorate.files.paths import flush_folder
+from quorate.files.paths import fsync_directory
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.nodes import NodeSpec
@@ -90,13 +90,13 @@ def etcd_binary(setting: str) -> Path:
     return Path(setting) if setting else find_binary(os.environ)
 
 
-def _number(folder: Path) -> int:
+def _number(directory: Path) -> int:
     """Return the numeric suffix of an archived directory, or 0 if an administrator renamed it."""
-    found = re.search(r"(\d+)$", folder.name)
+    found = re.search(r"(\d+)$", directory.name)
     return int(found[1]) if found else 0
 
 
-def archived_folders(data_dir: Path) -> list[Path]:
+def archived_directories(data_dir: Path) -> list[Path]:
     """Return the data directories of this node's previous members, the oldest first."""
     return sorted(data_dir.parent.glob(f"{data_dir.name}.retired-*"), key=_number)
 
@@ -106,7 +106,7 @@ def never_voted_file(data_dir: Path) -> Path:
     return data_dir.with_name(f"{data_dir.name}.never-voted")
 
 
-def archive_folder(data_dir: Path, never_voted: Path) -> str:
+def archive_directory(data_dir: Path, never_voted: Path) -> str:
     """Archive a removed member's data directory, and return a log message that says what was done.
 
     The last `ARCHIVED_KEPT` directories of voters are kept. A member that never voted has no unique data, so its
@@ -116,10 +116,12 @@ def archive_folder(data_dir: Path, never_voted: Path) -> str:
         shutil.rmtree(data_dir)
         never_voted.unlink()
         return "the directory of the removed etcd member was deleted, because the member never had a vote"
-    former_folders = archived_folders(data_dir)
-    archived = data_dir.with_name(f"{data_dir.name}.retired-{_number(former_folders[-1]) + 1 if former_folders else 1}")
+    previous_directories = archived_directories(data_dir)
+    archived = data_dir.with_name(
+        f"{data_dir.name}.retired-{_number(previous_directories[-1]) + 1 if previous_directories else 1}"
+    )
     data_dir.rename(archived)
-    for old in [*former_folders, archived][:-ARCHIVED_KEPT]:
+    for old in [*previous_directories, archived][:-ARCHIVED_KEPT]:
         shutil.rmtree(old)
     return f"the directory of the removed etcd member was renamed to {archived}"
 
@@ -194,7 +196,7 @@ class LocalMember:
         while "etcd" in self._context.processes:
             await self._context.stepped()
         if self.data_dir.exists():
-            log.info("database member", detail=await in_thread(archive_folder, self.data_dir, self._never_voted))
+            log.info("database member", detail=await in_thread(archive_directory, self.data_dir, self._never_voted))
         self._on_archived()
         own = self._context.own_spec()
         self._start(own, self._initial(own, members), new=False)
@@ -267,7 +269,7 @@ class LocalMember:
         if mine is None and self._view.node_intent(spec.node).stopping:
             return "this node keeps its data while it is stopped, because the voters may never return"
         if mine is None and self.data_dir.exists():
-            return await self._archive_folder() if self._missed >= MAX_MISSED else ""
+            return await self._archive_directory() if self._missed >= MAX_MISSED else ""
         if mine is None and not spec.vote_pending:
             self._is_abandoned = False
             self._on_archived()  # also if the directory was lost
@@ -303,7 +305,9 @@ class LocalMember:
                     self._marked_member = mine.id
                 return ""
             await in_thread(self._never_voted.unlink, missing_ok=True)
-            await in_thread(flush_folder, self._never_voted.parent)  # a stale marker would get a voter's data deleted
+            await in_thread(
+                fsync_directory, self._never_voted.parent
+            )  # a stale marker would get a voter's data deleted
             await self._etcd_client.promote_member(mine.id)
             log.info("database member", detail="the etcd member has all data now, and votes")
             return ""
@@ -326,7 +330,7 @@ class LocalMember:
             renewed = replace(known.record, rebuild="")
             await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(renewed))])
 
-    async def _archive_folder(self) -> str:
+    async def _archive_directory(self) -> str:
         """Archive the directory of a member that was removed from etcd. It is never reused (design §3)."""
         if "etcd" in self._context.processes or not self._ended:
             # Otherwise the sentinel would restart the member after it exits, with a new directory.
@@ -334,7 +338,7 @@ class LocalMember:
             self._ended = True
             return "this node's etcd member was removed from the cluster, so its process is stopped"
         self._ended = False
-        message = await in_thread(archive_folder, self.data_dir, self._never_voted)
+        message = await in_thread(archive_directory, self.data_dir, self._never_voted)
         self._on_archived()
         return message
 

@@ -70,7 +70,7 @@ def peer_list(members: Iterable[Member]) -> PeerList:
 
 
 def temporary_member_certificate(
-    file_paths: FilePaths, own: NodeSpec, replaced_nodes: Iterable[NodeSpec], folder: Path
+    file_paths: FilePaths, own: NodeSpec, replaced_nodes: Iterable[NodeSpec], directory: Path
 ) -> MemberTls:
     """Issue a certificate for this node's member and all members that it temporarily replaces.
 
@@ -85,5 +85,5 @@ def temporary_member_certificate(
     addresses = {spec.name: spec.fabric_address for spec in replaced_nodes}
     spec = replace(own, addresses={**own.addresses, **addresses})
     certificate = issue_node_certificate(authority, pki.make_request(key, spec.name), spec)
-    pki.write_files(folder, {key_names.NODE: certificate, key_names.NODE_KEY: key})
-    return MemberTls(folder / key_names.NODE, folder / key_names.NODE_KEY, file_paths.pki / key_names.NODE_CA)
+    pki.write_files(directory, {key_names.NODE: certificate, key_names.NODE_KEY: key})
+    return MemberTls(directory / key_names.NODE, directory / key_names.NODE_KEY, file_paths.pki / key_names.NODE_CA)

@@ -99,14 +99,14 @@ class JoiningAuthority:
         )
 
 
-def sign_for_cluster(pki_folder: Path, host_names: Iterable[str]) -> tuple[str, str]:
+def sign_for_cluster(pki_directory: Path, host_names: Iterable[str]) -> tuple[str, str]:
     """Issue a certificate for the cluster's virtual IP. Raises OSError.
 
     Return the certificate chain, including the CA, and the private key, both in PEM.
     """
     from quorate.adapters import pki
 
-    authority, key = pki.read_authority(pki_folder, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.make_key()
+    authority, key = pki.read_authority(pki_directory, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.make_key()
     certificate = pki.sign_cluster(authority, key, host_names)
     return (certificate + authority.certificate).decode(), key.decode()
 

@@ -57,26 +57,26 @@ def first_keys(made: SharedKeys) -> NodeKeys:
     )
 
 
-def key_progress(pki_folder: Path) -> KeyFact:
+def key_progress(pki_directory: Path) -> KeyFact:
     """Return the last step of a key replacement that this node has taken. Raises OSError and Damaged."""
-    return decode((pki_folder / REACHED).read_bytes(), KeyFact, str(pki_folder / REACHED))
+    return decode((pki_directory / REACHED).read_bytes(), KeyFact, str(pki_directory / REACHED))
 
 
-def read_keys(folder: Path) -> NodeKeys:
+def read_keys(directory: Path) -> NodeKeys:
     """Return the shared keys of this node. Raises OSError and Damaged."""
 
     def text(name: str) -> str:
-        return (folder / name).read_text()
+        return (directory / name).read_text()
 
     return NodeKeys(
-        key_progress=key_progress(folder),
+        key_progress=key_progress(directory),
         node_authorities=text(key_names.NODE_CA),
         node_authority_key=text(key_names.NODE_CA_KEY),
         user_authorities=text(key_names.USER_CA),
         user_authority_key=text(key_names.USER_CA_KEY),
-        heartbeat_keys=(folder / key_names.HEARTBEAT_KEY).read_bytes().hex(),
+        heartbeat_keys=(directory / key_names.HEARTBEAT_KEY).read_bytes().hex(),
         secret_keys=text(key_names.SECRETS_KEY),
-        coming=_coming(folder),
+        coming=_coming(directory),
     )
 
 
@@ -155,24 +155,24 @@ def is_complete(held: NodeKeys) -> bool:
     return True
 
 
-def write_keys(folder: Path, held: NodeKeys, own: NodeSpec) -> None:
+def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
     """Write the shared keys, and a new certificate for this node's own key. Raises OSError."""
     from quorate.adapters import pki
 
     authority = pki.signing_authority(held.node_authorities, held.node_authority_key.encode())
-    request = pki.make_request((folder / key_names.NODE_KEY).read_bytes(), own.name)
+    request = pki.make_request((directory / key_names.NODE_KEY).read_bytes(), own.name)
     certificate = issue_node_certificate(authority, request, own)
     files = {key_names.API: certificate + authority.certificate, key_names.NODE: certificate, **key_files(held)}
     for name, content in files.items():
-        path = folder / name
+        path = directory / name
         if not path.exists() or path.read_bytes() != content:
             write_file(path, content, mode=0o644 if name.endswith(".pem") else 0o600)
     if held.coming is None:
-        (folder / COMING).unlink(missing_ok=True)
+        (directory / COMING).unlink(missing_ok=True)
 
 
-def _coming(folder: Path) -> SharedKeys | None:
-    path = folder / COMING
+def _coming(directory: Path) -> SharedKeys | None:
+    path = directory / COMING
     return decode(path.read_bytes(), SharedKeys, str(path)) if path.exists() else None
 
 

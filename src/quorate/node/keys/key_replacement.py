@@ -87,7 +87,7 @@ class KeyReplacementTask:
         self._view = context.view
         self._store = context.store
         self._node = context.node
-        self._folder = context.file_paths.pki
+        self._directory = context.file_paths.pki
         self._ask = ask
         self._changed = changed
         self._evicted = evicted
@@ -174,7 +174,7 @@ class KeyReplacementTask:
         reported, change = self._view.key_facts.get(self._node), known.record
         if change.node_in_turn != self._node and reported is not None:
             return
-        held = await in_thread(key_files.read_keys, self._folder)
+        held = await in_thread(key_files.read_keys, self._directory)
         if change.node_in_turn == self._node and not held.key_progress.has_taken(change):
             after = await self._keys_after_step(held, change)
             if after is None or not self._lease_outlasts_restart():
@@ -201,7 +201,7 @@ class KeyReplacementTask:
 
         If no other node has newer keys, the record is wrong and the replacement starts over.
         """
-        held = await in_thread(key_files.read_keys, self._folder)
+        held = await in_thread(key_files.read_keys, self._directory)
         if missed_step(known.record, held.key_progress) and known.record.number > 1:
             others = _newest(await self._others(), held)
             if others is not None:
@@ -285,7 +285,7 @@ class KeyReplacementTask:
         """Use newer keys that other nodes have sent. Raises OSError, ValueError and Damaged."""
         if not self._answers:
             return
-        held = await in_thread(key_files.read_keys, self._folder)
+        held = await in_thread(key_files.read_keys, self._directory)
         newer = {node: one for node, (_, one) in self._answers.items() if age(one) > age(held)}
         if not newer:
             return  # the usual case; validating the responses would import a large library
@@ -309,7 +309,7 @@ class KeyReplacementTask:
 
     async def _use(self, before: NodeKeys, after: NodeKeys) -> None:
         own = next(spec for spec in self._context.nodes() if spec.node == self._node)
-        await in_thread(key_files.write_keys, self._folder, after, own)
+        await in_thread(key_files.write_keys, self._directory, after, own)
         await self._changed(_accepted(before) != _accepted(after))
 
 

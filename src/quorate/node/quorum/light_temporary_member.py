@@ -38,7 +38,7 @@ class LightTemporaryMember:
         self.replaced_node: NodeSpec | None = None
         self.since = 0.0
         self._context = context
-        self._folder = context.file_paths.run / PROCESS
+        self._directory = context.file_paths.run / PROCESS
         self._ended = False
 
     @property
@@ -59,10 +59,10 @@ class LightTemporaryMember:
             return "this node's etcd member does not list both voters"
         self._ended = False
         await in_thread(self._make_folder)
-        tls = await in_thread(temporary_member_certificate, context.file_paths, own, (other,), self._folder / "pki")
+        tls = await in_thread(temporary_member_certificate, context.file_paths, own, (other,), self._directory / "pki")
         settings = member_settings(
             other,
-            self._folder / member_name(other.node),
+            self._directory / member_name(other.node),
             peer_list(members),
             cluster=context.identity.cluster_id,
             timings=context.timings,
@@ -85,16 +85,16 @@ class LightTemporaryMember:
         context.send_to_sentinel(channel.EndProcess(PROCESS))
         if not context.processes or PROCESS in context.processes:
             return  # the next call checks again
-        if self._folder.exists():
+        if self._directory.exists():
             for spec in context.nodes():
                 if spec.node != context.node:
                     self._address(spec, owned=False)
-        await in_thread(shutil.rmtree, self._folder, ignore_errors=True)
+        await in_thread(shutil.rmtree, self._directory, ignore_errors=True)
         self.replaced_node, self._ended = None, True
 
     def _make_folder(self) -> None:
-        shutil.rmtree(self._folder, ignore_errors=True)
-        self._folder.mkdir(parents=True, mode=0o700)
+        shutil.rmtree(self._directory, ignore_errors=True)
+        self._directory.mkdir(parents=True, mode=0o700)
 
     def _address(self, spec: NodeSpec, *, owned: bool) -> None:
         """Add the other node's fabric address to the loopback interface of this machine, or remove it.

@@ -33,7 +33,7 @@ from quorate.runtime.own_programs import python_module
 from quorate.runtime.tasks import start_task
 from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.quorum_channel import DATA_FOLDER, StorageOrder, StorageProcessStatus
+from quorate.wire.quorum_channel import DATA_DIRECTORY, StorageOrder, StorageProcessStatus
 
 HAND_OVER_LIMIT_S: Final = 3.0
 """Seconds to wait until another node controls the quorum storage.
@@ -266,7 +266,7 @@ class QuorumResourceTask:
         known = any(name == MEMBER_NAME for name, _ in listed)
         settings = MemberSettings(
             name=MEMBER_NAME,
-            data_dir=Path(DATA_FOLDER),
+            data_dir=Path(DATA_DIRECTORY),
             client=f"{own.fabric_address}:{own.quorum_client_port}",
             peer=peer,
             initial_cluster=listed if known else ((MEMBER_NAME, peer),),

@@ -47,7 +47,7 @@ from quorate.runtime.process_setup import etcd_environment
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
-from quorate.wire.quorum_channel import DATA_FOLDER, StatusChanges, StorageOrder
+from quorate.wire.quorum_channel import DATA_DIRECTORY, StatusChanges, StorageOrder
 
 NOTE_INTERVAL_S: Final = 5.0
 """Seconds between saves of the newest log position to this node's disk.
@@ -80,10 +80,10 @@ class QuorumMember:
         """True if the member's process has been started and has not exited."""
         return self._process is not None
 
-    async def start(self, argv: tuple[str, ...], folder: Path, descriptors: tuple[int, ...]) -> None:
+    async def start(self, argv: tuple[str, ...], directory: Path, descriptors: tuple[int, ...]) -> None:
         """Start the member's process. It inherits `descriptors`, and is killed when the storage process exits."""
-        words = [word.replace(DATA_FOLDER, str(folder)) for word in argv]
-        self._started_at, self.name = boot_time_s(), folder.name
+        words = [word.replace(DATA_DIRECTORY, str(directory)) for word in argv]
+        self._started_at, self.name = boot_time_s(), directory.name
         self._process = await start_owned(words, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
@@ -351,13 +351,15 @@ class QuorumStorageProcess:
             missing = error("quorum_member_missing", path=order.path)
             self._update_status(lacks_data=True, code=missing.code, problem=missing.what, remedy=missing.remedy)
 
-    def _compare_once(self, folder: Path) -> asyncio.Task[bool]:
+    def _compare_once(self, directory: Path) -> asyncio.Task[bool]:
         def check_again(_: object) -> None:
             self._check_data_at = 0.0
             self._wake()
 
         if self._comparison is None:
-            self._comparison = start_task(in_thread(has_wrong_log, folder, folder.name), "comparison of data and log")
+            self._comparison = start_task(
+                in_thread(has_wrong_log, directory, directory.name), "comparison of data and log"
+            )
             self._comparison.add_done_callback(check_again)
         return self._comparison
 
@@ -391,7 +393,7 @@ class QuorumStorageProcess:
 
     async def _start(self, storage_control: StorageControl, order: StorageOrder) -> None:
         assert self._control is not None
-        folder = Path(self._control.data_dir) / order.member
+        directory = Path(self._control.data_dir) / order.member
         if not self._has_data:
             self._note = replace(self._note, created=order.member)
             try:
@@ -403,7 +405,7 @@ class QuorumStorageProcess:
                     code="quorum_note_not_written", problem=str(problem), remedy="free disk space on this node"
                 )
                 return
-        await self._member.start(order.argv, folder, self._control.descriptors)
+        await self._member.start(order.argv, directory, self._control.descriptors)
         storage_control.started()
         self._forget_check()  # the member may be creating its data now
         self._update_status(runs=True, authorities=order.authorities)

@@ -138,8 +138,8 @@ class Freezer:
         if not self.is_frozen or now < self._check_at:
             return
         self._check_at = now + (CHECK_S if self._kept or not self._is_settled else SEARCH_S)  # nothing else could run
-        folders = [self._group, *map(_folder_of, self._frozen_units)]
-        if thawed := next(filter(control_groups.is_thawed, folders), None):
+        directories = [self._group, *map(_directory_of, self._frozen_units)]
+        if thawed := next(filter(control_groups.is_thawed, directories), None):
             raise CannotSuspend(f"somebody has thawed {thawed}")
         if self._is_settled:
             if now >= self._search_at:
@@ -147,12 +147,12 @@ class Freezer:
                 self._require_nothing_outside(set(control_groups.processes_in(self._group)))
             return
         self._end_others([held for held, handle in list(self._ending.items()) if self._is_due(held, handle)])
-        if self._ending or not all(map(control_groups.is_frozen, folders)):
+        if self._ending or not all(map(control_groups.is_frozen, directories)):
             return
         self._stop_programs()  # a resource host may have acted until it was frozen
         self._remove_addresses()
         self._end_others(self._holdings.held)
-        if not self._ending and all(control_groups.is_frozen(_folder_of(held)) for held in self._frozen_units):
+        if not self._ending and all(control_groups.is_frozen(_directory_of(held)) for held in self._frozen_units):
             self._is_settled, self._search_at = True, now + SEARCH_S
             self._on_settled(frozenset(self._kept))
 
@@ -175,14 +175,14 @@ class Freezer:
                 return True
             case ProcessHolding(pid=pid):
                 return pid in inside or not self._runs_outside(pid)
-            case ControlGroupHolding(folder=folder):
-                return Path(folder).is_relative_to(self._group)
+            case ControlGroupHolding(folder=directory):
+                return Path(directory).is_relative_to(self._group)
             case UnitHolding(unit=unit, may_freeze=True):
                 if permission_path(unit).exists():
                     self._forbidden.add(held)
                     forbid_start(unit)
                 self._frozen_units.add(held)
-                return control_groups.freeze(_folder_of(held), frozen=True)
+                return control_groups.freeze(_directory_of(held), frozen=True)
             case _:
                 return False
 
@@ -192,8 +192,10 @@ class Freezer:
             raise CannotSuspend(f"process {left} has left the cgroup of its resource")
 
     def _runs_outside(self, pid: int) -> bool:
-        folder = control_groups.folder_of_process(pid)
-        return folder is not None and not folder.is_relative_to(self._group) and state_of(pid) not in {"", "Z", "X"}
+        directory = control_groups.cgroup_directory_of(pid)
+        return (
+            directory is not None and not directory.is_relative_to(self._group) and state_of(pid) not in {"", "Z", "X"}
+        )
 
     def _remove_addresses(self) -> None:
         if addresses := [held for held in self._holdings.held if isinstance(held, AddressHolding)]:
@@ -245,7 +247,7 @@ class Freezer:
             self._page.note_suspension(frozen_s, (own for group in self._kept.values() for own in group))
             control_groups.freeze(self._group, frozen=False)
             for unit in self._frozen_units:
-                control_groups.freeze(_folder_of(unit), frozen=False)
+                control_groups.freeze(_directory_of(unit), frozen=False)
         log(f"the lease is back after {frozen_s:.1f} s; groups that resume: {len(self._kept)}")
         self._forget()
 
@@ -263,8 +265,8 @@ class Freezer:
         self._removed, self._frozen_units, self._forbidden = set(), set(), set()
 
 
-def _folder_of(unit: UnitHolding) -> Path:
-    return control_groups.control_group_folder(unit.control_group)
+def _directory_of(unit: UnitHolding) -> Path:
+    return control_groups.cgroup_directory(unit.control_group)
 
 
 def _on_interface(held: AddressHolding) -> InterfaceAddress:

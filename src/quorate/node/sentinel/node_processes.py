@@ -185,7 +185,7 @@ class NodeProcesses:
 
         The daemon has just connected, so it knows no host yet. It stops a previous host once nothing runs there.
         """
-        folder = self._file_paths.hosts
+        directory = self._file_paths.hosts
         for child, pid in self.children.running().items():
             host = child.removeprefix(HOST_PREFIX)
             if host == child or host.startswith(FORMER_PREFIX):
@@ -193,13 +193,13 @@ class NodeProcesses:
             names = (f"{FORMER_PREFIX}{number}" for number in itertools.count(1))
             former = next(name for name in names if f"{HOST_PREFIX}{name}" not in self.children.table)
             with contextlib.suppress(OSError):  # its start markers have its previous name
-                (folder / f"{former}.pid").write_text(str(pid))
+                (directory / f"{former}.pid").write_text(str(pid))
             with contextlib.suppress(FileNotFoundError):  # the host is just starting, so it has no resource yet
-                (folder / f"{host}.sock").rename(folder / f"{former}.sock")
+                (directory / f"{host}.sock").rename(directory / f"{former}.sock")
                 self.children.rename(child, f"{HOST_PREFIX}{former}", self._host_argv(former))
                 self._holdings_server.holdings.rename_host(host, former)
                 # Otherwise the next host of this name would kill the cgroup named in this file, with the previous host.
-                (folder / f"{host}.group").rename(folder / f"{former}.group")
+                (directory / f"{host}.group").rename(directory / f"{former}.group")
         self.run_host("shared", now)
 
     def host_of(self, process: int) -> str:

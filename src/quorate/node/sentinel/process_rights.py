@@ -77,14 +77,14 @@ class ProcessRights:
         resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))
         Path("/proc/self/oom_score_adj").write_text(str(CONSOLE_OUT_OF_MEMORY_SCORE))
         kernel.forbid_new_privileges()
-        folder = self._console.absolute()
+        directory = self._console.absolute()
         if user_id != os.geteuid():
-            os.chown(folder, user_id, group_id, follow_symlinks=False)
-            code = _code_folders()
-            if any(map(_is_in_closed_folder, code)):  # for example, Quorate was installed below /root
+            os.chown(directory, user_id, group_id, follow_symlinks=False)
+            code = _code_directories()
+            if any(map(_is_in_closed_directory, code)):  # for example, Quorate was installed below /root
                 os.umask(0o022)
-                self._see_only(code, folder, (Path(sys.executable),))
-        os.chdir(folder)  # the console finds its sockets here, regardless of the parents' permissions
+                self._see_only(code, directory, (Path(sys.executable),))
+        os.chdir(directory)  # the console finds its sockets here, regardless of the parents' permissions
         if user_id != os.geteuid():
             os.setgroups(())
             os.setresgid(group_id, group_id, group_id)
@@ -134,7 +134,7 @@ def _paths_in(words: Iterable[str]) -> list[Path]:
     return [path for path in map(Path, values) if path.is_absolute() and path.exists()]
 
 
-def _code_folders() -> list[Path]:
+def _code_directories() -> list[Path]:
     """Return the outermost non-system directories that contain Python and Quorate."""
     names = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix), *sys.path)
     found = list[Path]()
@@ -144,9 +144,9 @@ def _code_folders() -> list[Path]:
     return found
 
 
-def _is_in_closed_folder(path: Path) -> bool:
+def _is_in_closed_directory(path: Path) -> bool:
     """Return True if ordinary users cannot traverse one of this path's parents."""
-    return any(not folder.stat().st_mode & stat.S_IXOTH for folder in (*path.parents, *path.resolve().parents))
+    return any(not directory.stat().st_mode & stat.S_IXOTH for directory in (*path.parents, *path.resolve().parents))
 
 
 def _forbid(numbers: Iterable[int]) -> None:

@@ -103,7 +103,7 @@ class Children:
 
     def __init__(
         self,
-        folder: Path,
+        directory: Path,
         on_started: Callable[[Child], None],
         on_ended: Callable[[Child, int], None],
         may_start: Callable[[str], bool] = lambda _: True,
@@ -114,7 +114,7 @@ class Children:
         `may_start` returns True if the named child may start now; otherwise it is called again later. `confine` is
         called in each child, between fork and exec.
         """
-        self._log = folder
+        self._log = directory
         self._on_started = on_started
         self._on_ended = on_ended
         self._may_start = may_start

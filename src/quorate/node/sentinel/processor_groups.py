@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.program_groups import HOSTS, is_delegated
-from quorate.files.control_groups import control_group_folder, control_group_of
+from quorate.files.control_groups import cgroup_directory, control_group_of
 
 NODE, RESOURCES, TOOLS = "node", "resources", "tools"
 """The names of the cgroups."""
@@ -78,7 +78,7 @@ def divide_group() -> NodeGroups:
     """
     if not (name := control_group_of()):
         raise NotDivided("this kernel does not have cgroup v2")
-    own = control_group_folder(name)
+    own = cgroup_directory(name)
     if own.name == NODE and NodeGroups(own.parent).hosts.is_dir():
         return NodeGroups(own.parent)
     if not is_delegated(own):

@@ -554,8 +554,8 @@ def main() -> int:
             f"this machine is not a node, because {file_paths.identity} is missing: run 'quorate cluster create' or "
             "'quorate node join'"
         )
-        for folder in archived_states(file_paths):
-            log(f"this machine was a node before; its previous files are in {folder}")
+        for directory in archived_states(file_paths):
+            log(f"this machine was a node before; its previous files are in {directory}")
         return 4
     former = None
     try:

@@ -72,7 +72,7 @@ class ApiListeners:
         self._server = server_type()
         addresses = set(context.own_spec().addresses.values())
         tcp = [(address, context.settings.api_port) for address in sorted(addresses)]
-        tls = tls_paths.in_folder(context.file_paths.pki)
+        tls = tls_paths.in_directory(context.file_paths.pki)
         console = await in_thread(_load_console, context)
         own_socket = console[1] if console is not None else None
         _log_problems(await self._server.start(api, context.file_paths.service_socket, tcp, tls, own_socket))
@@ -108,13 +108,13 @@ class ApiListeners:
 
     async def _open_console(self, addresses: Iterable[str], certificate: str) -> None:
         """Serve the web console on these addresses, with the named certificate."""
-        folder, port = self._context.file_paths.pki, self._context.settings.console_port
+        directory, port = self._context.file_paths.pki, self._context.settings.console_port
         if self._console_proxy is None:
             return
         for address in sorted(addresses):
             try:
                 await self._console_proxy.listen(
-                    (address, port), folder / f"{certificate}.pem", folder / f"{certificate}.key"
+                    (address, port), directory / f"{certificate}.pem", directory / f"{certificate}.key"
                 )
             except OSError as problem:
                 log.warning("api listener", detail=f"the web console cannot use {address} port {port}: {problem}")
@@ -165,8 +165,8 @@ class ApiListeners:
         """
         if self._forwarder is None:
             forwarder_type = await in_thread(_load_forwarder)
-            folder = self._context.file_paths.pki
-            self._forwarder = forwarder_type((folder / "node.pem", folder / "node.key"), self._api.paths)
+            directory = self._context.file_paths.pki
+            self._forwarder = forwarder_type((directory / "node.pem", directory / "node.key"), self._api.paths)
         answer = await self._forwarder.ask(node, "/v1/keys", None)
         try:
             return decode(answer, KeysAnswer, node.name) if answer is not None else None

@@ -65,7 +65,7 @@ class HostConnection:
     def __init__(
         self,
         name: str,
-        folder: Path,
+        directory: Path,
         seen: StateReported,
         lost: ContactLost,
         inventory_received: InventoryReceived,
@@ -84,7 +84,7 @@ class HostConnection:
         self.former: frozenset[str] = frozenset()
         self.former_open: frozenset[str] = frozenset()
         """The previous `present` and `open_resources` while an inventory is processed; otherwise empty."""
-        self._path = folder / f"{name}.sock"
+        self._path = directory / f"{name}.sock"
         self._release = RELEASE
         self._open_resources: set[str] = set()
         """The resources that are open in the host, online or not. The host is notified of their changes."""

@@ -56,14 +56,14 @@ class HostConnections:
 
     def __init__(
         self,
-        folder: Path,
+        directory: Path,
         loop: ServiceDecisions,
         changed: Callable[[], None],
         send_to_sentinel: Callable[[channel.ToSentinel], None],
         logged: Logged,
         restarts: Counter[str],
     ) -> None:
-        self._folder = folder
+        self._directory = directory
         self._decisions = loop
         self._changed = changed
         self._send_to_sentinel = send_to_sentinel
@@ -109,7 +109,7 @@ class HostConnections:
         if connection is None:
             connection = HostConnection(
                 name,
-                self._folder,
+                self._directory,
                 self._state_reported,
                 self._contact_lost,
                 self._inventory_received,

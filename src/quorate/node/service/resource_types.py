@@ -20,8 +20,8 @@ from quorate.resources.loading.own_types import TypeUnusable, own_type_names, re
 from quorate.runtime.disk_work import DiskWork
 from quorate.runtime.threads import is_in_event_loop
 
-UNIT_FOLDERS: Final = tuple(map(Path, ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")))
-AGENT_FOLDER: Final = Path("/usr/lib/ocf/resource.d")
+UNIT_DIRECTORIES: Final = tuple(map(Path, ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")))
+AGENT_DIRECTORY: Final = Path("/usr/lib/ocf/resource.d")
 
 
 class InstalledTypes:
@@ -97,8 +97,10 @@ class InstalledTypes:
 
     def search(self, text: str) -> tuple[str, ...]:
         """Return the names of all installed types that contain `text`, including systemd units and OCF agents."""
-        units = {unit.stem for folder in UNIT_FOLDERS for unit in folder.glob("*.service") if unit.stem[-1] != "@"}
-        files = (file for file in AGENT_FOLDER.glob("*/*") if file.is_file() and not file.name.startswith("."))
+        units = {
+            unit.stem for directory in UNIT_DIRECTORIES for unit in directory.glob("*.service") if unit.stem[-1] != "@"
+        }
+        files = (file for file in AGENT_DIRECTORY.glob("*/*") if file.is_file() and not file.name.startswith("."))
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)
         names = (*BUILT_IN, *own_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
         return tuple(name for name in names if text.casefold() in name.casefold())

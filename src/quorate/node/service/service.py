@@ -71,7 +71,7 @@ class Service:
         self._quorum = QuorumResourceTask(context, self._peers.use_endpoints)
         self._votes = VoterTask(context, record_open=self._light.record_open)
         self._hosts = HostConnections(
-            folder=file_paths.hosts,
+            directory=file_paths.hosts,
             loop=decisions,
             changed=run_loop.step,
             send_to_sentinel=context.send_to_sentinel,

@@ -183,12 +183,12 @@ def without_secrets(text: str, secrets: SecretMask) -> str:
     return secrets.hide(_PRIVATE_KEY.sub("***", text))
 
 
-def _logged_lines(folder: Path, request: ResourceLogRequest) -> Iterator[LogLine]:
+def _logged_lines(directory: Path, request: ResourceLogRequest) -> Iterator[LogLine]:
     """Yield a resource's lines from the tails of the daemon's current and rotated log, newest first."""
     mark = f'"resource": "{request.resource}'.encode()  # an instance's ID has this prefix too
     for name in ("service.log", "service.log.1"):
         try:
-            with (folder / name).open("rb") as log:
+            with (directory / name).open("rb") as log:
                 log.seek(max(0, os.fstat(log.fileno()).st_size - PART_BYTES))
                 lines = [line for line in log.read(PART_BYTES).splitlines() if mark in line]
         except OSError:

@@ -35,7 +35,7 @@ from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.timings import PROFILES
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.quarantine import failures_of
-from quorate.files.paths import flush_folder
+from quorate.files.paths import fsync_directory
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace
 from quorate.model.membership import CoordinatorRecord, MemberRecord
@@ -48,7 +48,7 @@ from quorate.node.config.identity import save_replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.context import key_prefix
-from quorate.node.etcd.member import archive_folder, etcd_binary, member_name, member_settings, never_voted_file
+from quorate.node.etcd.member import archive_directory, etcd_binary, member_name, member_settings, never_voted_file
 from quorate.node.etcd.member_age import blocked_member_file
 from quorate.node.etcd.release_check import check_etcd_of_node, version_of
 from quorate.node.etcd.temporary_member import PeerList, listed_by, peer_list, temporary_member_certificate
@@ -90,15 +90,15 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
     use_for_object_stores(Proxy(settings.proxy, settings.no_proxy))
     if problems := check_etcd_of_node(file_paths, settings, plan.own.name).problems:
         raise Refused(problems)
-    folder = file_paths.run / "forcing"
-    shutil.rmtree(folder, ignore_errors=True)  # temporary members of an interrupted attempt: not needed
-    folder.mkdir(parents=True, mode=0o700)
+    directory = file_paths.run / "forcing"
+    shutil.rmtree(directory, ignore_errors=True)  # temporary members of an interrupted attempt: not needed
+    directory.mkdir(parents=True, mode=0o700)
     try:
         if plan.light:
             await _claim_witness_record(file_paths, plan, say)
         async with (
             _addresses(plan, managed=settings.manage_fabric and os.geteuid() == 0),
-            (_new_member if plan.seed else _members)(file_paths, plan, folder, settings.etcd) as running,
+            (_new_member if plan.seed else _members)(file_paths, plan, directory, settings.etcd) as running,
             EtcdClient([plan.own.client_url], tls=tls_context(file_paths.pki)) as etcd_client,
         ):
             await _wait_for_leader(etcd_client, running)
@@ -108,7 +108,7 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
         await in_thread(_prepare_start, file_paths, plan, view)
         return view.position.revision
     finally:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None:
@@ -121,7 +121,7 @@ def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None
         file_paths.read_position,
     ):
         note_file.unlink(missing_ok=True)  # obsolete: this disk now has the cluster's data
-        flush_folder(note_file.parent)
+        fsync_directory(note_file.parent)
     nodes = tuple(known.record for _, known in sorted(view.nodes.items()))
     replica = replace(plan.replica, nodes=nodes, quorum=view.quorum_spec, epoch=view.authority.epoch, abandoned=False)
     save_replica(file_paths, replica)
@@ -175,11 +175,11 @@ class _Running(MutableState):
     processes: list[asyncio.subprocess.Process] = []
     logs: list[Path] = []
 
-    async def start(self, settings: MemberSettings, etcd: str, folder: Path) -> None:
-        """Start a member, with its log in `folder`."""
+    async def start(self, settings: MemberSettings, etcd: str, directory: Path) -> None:
+        """Start a member, with its log in `directory`."""
         binary = etcd_binary(etcd)
         version = await in_thread(version_of, binary)
-        with await in_thread((folder / f"{settings.name}.log").open, "wb") as log:
+        with await in_thread((directory / f"{settings.name}.log").open, "wb") as log:
             self.logs.append(Path(log.name))
             self.processes.append(await start_owned(argv(settings, binary, version), etcd_environment(), output=log))
 
@@ -197,13 +197,13 @@ class _Running(MutableState):
 
 
 @contextlib.asynccontextmanager
-async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -> AsyncIterator[_Running]:
+async def _members(file_paths: FilePaths, plan: Plan, directory: Path, etcd: str) -> AsyncIterator[_Running]:
     """Run this node's member and the temporary members while the context is open."""
     timings = PROFILES[plan.replica.cluster.profile]
     peers: PeerList = ((member_name(plan.own.node), f"{plan.own.fabric_address}:{plan.own.peer_port}"),)
-    tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, folder / "pki")
+    tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, directory / "pki")
     jobs = [(plan.own, file_paths.store / member_name(plan.own.node))]
-    jobs += [(spec, folder / member_name(spec.node)) for spec in plan.replaced_nodes]
+    jobs += [(spec, directory / member_name(spec.node)) for spec in plan.replaced_nodes]
     async with contextlib.aclosing(_Running()) as running:
         for spec, data_dir in jobs:
             if spec is not plan.own and len(running.processes) == 1:
@@ -213,12 +213,12 @@ async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -
             settings = member_settings(
                 spec, data_dir, peers, cluster=plan.identity.cluster_id, timings=timings, tls=tls, new=False
             )
-            await running.start(settings, etcd, folder)
+            await running.start(settings, etcd, directory)
         yield running
 
 
 @contextlib.asynccontextmanager
-async def _new_member(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -> AsyncIterator[_Running]:
+async def _new_member(file_paths: FilePaths, plan: Plan, directory: Path, etcd: str) -> AsyncIterator[_Running]:
     """Run a new etcd cluster of one member on a copy of the seed. After success, it replaces this node's member."""
     assert plan.seed is not None
     own, data_dir = plan.own, file_paths.store / member_name(plan.own.node)
@@ -229,14 +229,14 @@ async def _new_member(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str
         ((data_dir.name, f"{own.fabric_address}:{own.peer_port}"),),
         cluster=secrets.token_hex(8),  # with another cluster ID, etcd rejects all previous members
         timings=PROFILES[plan.replica.cluster.profile],
-        tls=temporary_member_certificate(file_paths, own, (), folder / "pki"),
+        tls=temporary_member_certificate(file_paths, own, (), directory / "pki"),
         new=True,
     )
     try:
         await in_thread(shutil.rmtree, draft, ignore_errors=True)
         await in_thread(copy_for_new_cluster, plan.seed, draft)
         async with contextlib.aclosing(_Running()) as running:
-            await running.start(replace(settings, snapshot_count=1), etcd, folder)
+            await running.start(replace(settings, snapshot_count=1), etcd, directory)
             yield running
         await in_thread(_install, draft, data_dir)
     except (UnreadableData, OSError) as problem:
@@ -250,7 +250,7 @@ def _install(draft: Path, data_dir: Path) -> None:
         raise UnreadableData("etcd has written no snapshot")
     if data_dir.exists():
         never_voted_file(data_dir).unlink(missing_ok=True)  # the voters are lost, so this data may be the newest
-        archive_folder(data_dir, never_voted_file(data_dir))
+        archive_directory(data_dir, never_voted_file(data_dir))
     draft.rename(data_dir)
 
 

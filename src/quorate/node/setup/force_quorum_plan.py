@@ -18,7 +18,7 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.node.config.identity import Identity, Replica, load_identity, load_replica
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.member import archived_folders, member_name, never_voted_file
+from quorate.node.etcd.member import archived_directories, member_name, never_voted_file
 from quorate.node.etcd.member_age import blocked_member_file
 from quorate.node.hardening import lock_for_process
 
@@ -111,8 +111,8 @@ def _seed(data: Path, own: NodeSpec) -> Path | None:
     """Return the newest complete data of a node that has given up its vote, or whose log is incomplete."""
     if own.votes or not own.weight:
         return data if has_wrong_log(data) else None
-    folders = [*archived_folders(data), *(() if never_voted_file(data).exists() else (data,))]
-    voted = next((folder for folder in reversed(folders) if data_file(folder).exists()), None)
+    directories = [*archived_directories(data), *(() if never_voted_file(data).exists() else (data,))]
+    voted = next((directory for directory in reversed(directories) if data_file(directory).exists()), None)
     with contextlib.suppress(UnreadableData):
         if voted is not None and read_applied_entry(data) > read_applied_entry(voted):
             return data  # the node had returned, and was catching up without a vote

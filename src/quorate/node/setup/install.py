@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.pki import write_files
-from quorate.files.paths import flush_folder, make_folder
+from quorate.files.paths import fsync_directory, make_folder
 from quorate.model.base import LocalValue, encode
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.node.config import settings as node_settings
@@ -142,16 +142,16 @@ def found(file_paths: FilePaths, installation: NodeInstallation) -> None:
     moves last, because it makes the machine a node. The staging directory shows which files an interrupted attempt has
     left.
     """
-    staging = staging_folder(file_paths)
+    staging = staging_directory(file_paths)
     try:
         _undo(file_paths)
         _stage(staging, installation)
         with _settings_written(file_paths, installation.ports):
             (staging / MOVING).touch()
-            flush_folder(staging)
+            fsync_directory(staging)
             for name in FILES_BEFORE_IDENTITY:
                 (staging / name).rename(file_paths.state / name)
-            flush_folder(file_paths.state)
+            fsync_directory(file_paths.state)
             _move_identity(staging / file_paths.identity.name, file_paths)
     except OSError as problem:
         _undo(file_paths)
@@ -166,21 +166,21 @@ def _move_identity(staged: Path, file_paths: FilePaths) -> None:
     """Move the identity file into place, and undo that if the fsync fails."""
     try:
         staged.rename(file_paths.identity)
-        flush_folder(file_paths.state)
+        fsync_directory(file_paths.state)
     except BaseException:
         if not staged.exists():
             file_paths.identity.rename(staged)
         raise
 
 
-def staging_folder(file_paths: FilePaths) -> Path:
+def staging_directory(file_paths: FilePaths) -> Path:
     """Return the directory in which a new node's files are staged, on the same file system as the state."""
     return file_paths.state / ".installing"
 
 
 def leftovers(file_paths: FilePaths) -> tuple[Path, ...]:
     """Return the files that an interrupted attempt left. Return an empty tuple if this machine is a node."""
-    staging = staging_folder(file_paths)
+    staging = staging_directory(file_paths)
     if file_paths.identity.exists() or not staging.exists():
         return ()
     moved = tuple(file_paths.state / name for name in FILES_BEFORE_IDENTITY) if (staging / MOVING).exists() else ()
@@ -221,7 +221,7 @@ def _settings_written(file_paths: FilePaths, ports: Mapping[str, int]) -> Iterat
 
 
 def _unusable(file_paths: FilePaths, problem: OSError) -> Problem:
-    folder, why = str(file_paths.state), problem.strerror or problem
+    directory, why = str(file_paths.state), problem.strerror or problem
     if file_paths.identity.exists():  # the move of the identity file could not be undone
-        return error("node_partly_installed", where=folder, folder=folder, problem=why)
-    return error("state_folder_unusable", where=folder, folder=folder, problem=why)
+        return error("node_partly_installed", where=directory, folder=directory, problem=why)
+    return error("state_folder_unusable", where=directory, folder=directory, problem=why)

@@ -59,8 +59,8 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
     token = read_token(options.token, problems)
     if token is None or has_errors(problems):
         raise Refused(problems)
-    folder = file_paths.state.with_name(file_paths.state.name + ".joining")
-    key = load_or_make_key(folder)
+    directory = file_paths.state.with_name(file_paths.state.name + ".joining")
+    key = load_or_make_key(directory)
     request = EnrolmentRequest(
         secret=token.secret.hex(),
         name=options.node_name,
@@ -80,10 +80,10 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
     try:
         answer = enrol(token, request)
     except Refused:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
         raise
     _install(file_paths, answer, key, ports)
-    shutil.rmtree(folder, ignore_errors=True)
+    shutil.rmtree(directory, ignore_errors=True)
     return answer
 
 
@@ -116,9 +116,9 @@ def read_token(token_text: str, problems: list[Problem]) -> JoinToken | None:
         return None
 
 
-def load_or_make_key(folder: Path) -> bytes:
+def load_or_make_key(directory: Path) -> bytes:
     """Return the key of an earlier join attempt whose response was lost, or else generate and save a new one."""
-    path = folder / key_names.NODE_KEY
+    path = directory / key_names.NODE_KEY
     with contextlib.suppress(OSError):
         kept = path.read_bytes()
         with contextlib.suppress(ValueError):
@@ -126,9 +126,9 @@ def load_or_make_key(folder: Path) -> bytes:
             return kept
     key = pki.make_key()
     try:
-        pki.write_files(folder, {key_names.NODE_KEY: key})
+        pki.write_files(directory, {key_names.NODE_KEY: key})
     except OSError as problem:
-        where = str(folder)
+        where = str(directory)
         raise Refused(
             [error("state_folder_unusable", where=where, folder=where, problem=problem.strerror)]
         ) from problem

@@ -26,7 +26,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd
 from quorate.node.setup.join import load_or_make_key, read_token
-from quorate.node.witness.files import WitnessFolder, witness_records, witness_root
+from quorate.node.witness.files import WitnessDirectory, witness_records, witness_root
 from quorate.wire.join_token import JoinToken
 
 FIRST_PORT: Final = 7422
@@ -56,8 +56,8 @@ def join_as_witness(
     token = read_token(token_text, problems)
     if token is None or problems:
         raise Refused(problems)
-    folder = witness_root(file_paths) / f"joining-{hashlib.sha256(token.secret).hexdigest()[:12]}"
-    key = load_or_make_key(folder)
+    directory = witness_root(file_paths) / f"joining-{hashlib.sha256(token.secret).hexdigest()[:12]}"
+    key = load_or_make_key(directory)
     request = WitnessRequest(
         secret=token.secret.hex(),
         name=name,
@@ -71,10 +71,10 @@ def join_as_witness(
     try:
         answer = enrol(token, request)
     except Refused:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
         raise
     record = _install(file_paths, request, answer, key)
-    shutil.rmtree(folder, ignore_errors=True)
+    shutil.rmtree(directory, ignore_errors=True)
     return record
 
 
@@ -94,12 +94,12 @@ def _install(file_paths: FilePaths, request: WitnessRequest, answer: WitnessAnsw
         raise Refused([error("certificate_mismatch")])
     if problems := _form_problems(answer):
         raise Refused(problems)
-    folder = WitnessFolder(witness_root(file_paths) / answer.cluster_id)
-    if folder.record_path.exists():
-        where, cluster, cluster_id = str(folder.path), answer.cluster_name, answer.cluster_id
+    directory = WitnessDirectory(witness_root(file_paths) / answer.cluster_id)
+    if directory.record_path.exists():
+        where, cluster, cluster_id = str(directory.path), answer.cluster_name, answer.cluster_id
         raise Refused([error("witness_already", where=where, cluster=cluster, cluster_id=cluster_id)])
     pki.write_files(
-        folder.pki,
+        directory.pki,
         {
             key_names.NODE_CA: answer.authority.encode(),
             key_names.NODE: answer.certificate.encode(),
@@ -116,7 +116,7 @@ def _install(file_paths: FilePaths, request: WitnessRequest, answer: WitnessAnsw
         nodes=answer.nodes,
         key_progress=answer.key_progress,
     )
-    folder.write_record(record)  # last, because only a directory with a record counts
+    directory.write_record(record)  # last, because only a directory with a record counts
     return record
 
 

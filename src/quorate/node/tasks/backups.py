@@ -80,18 +80,18 @@ class BackupTask:
         await self._store.commit(guards, [Put(keys.BACKUP, encode(status))])
 
     async def _make(self, cluster: ClusterSpec, status: BackupStatus, now_s: float) -> BackupStatus:
-        folder = Path(cluster.backup_folder)
+        directory = Path(cluster.backup_folder)
         try:
             archive = await self._take()
-            path = await self._disk.run(lambda: _write(folder, archive))
+            path = await self._disk.run(lambda: _write(directory, archive))
         except Exception as problem:  # noqa: BLE001 - a failed backup must not end the service, and is reported
             return self._failed(status, now_s, problem)
         manifest = archive.manifest
         log.info("backup", detail=f"scheduled backup written: {path}")
         try:
-            await self._disk.run(lambda: remove_old_backups(folder, cluster.id, cluster.backup_keep, now_s))
+            await self._disk.run(lambda: remove_old_backups(directory, cluster.id, cluster.backup_keep, now_s))
         except (DiskNotResponding, OSError) as problem:
-            log.info("backup", detail=f"old scheduled backups in {folder} cannot be deleted: {problem}")
+            log.info("backup", detail=f"old scheduled backups in {directory} cannot be deleted: {problem}")
         return BackupStatus(
             tried_at_s=now_s,
             at_s=now_s,
@@ -116,6 +116,6 @@ class BackupTask:
         )
 
 
-def _write(folder: Path, archive: BackupArchive) -> Path:
+def _write(directory: Path, archive: BackupArchive) -> Path:
     """Write the backup file atomically. Raises Refused."""
-    return write_backup(folder / scheduled_name(archive.manifest), archive.manifest, archive.archive)
+    return write_backup(directory / scheduled_name(archive.manifest), archive.manifest, archive.archive)

@@ -86,7 +86,7 @@ def _link_problem(name: str) -> str:
 
 
 def _space_problem(target: FreeCheck) -> str:
-    disk = os.statvfs(target.folder)
+    disk = os.statvfs(target.directory)
     free, used = disk.f_bavail * disk.f_frsize, (disk.f_blocks - disk.f_bfree) * disk.f_frsize
     percent = 100 * free // max(free + used, 1)
     is_enough = free >= target.size_bytes and percent >= target.percent
@@ -107,7 +107,7 @@ def _command_problem(arguments: tuple[str, ...], user: str, limit_s: float) -> s
         keeps_end=True,
         errors="in output",
         environment=fixed_environment(account),
-        folder="/",
+        directory="/",
         user=account,
         must_die=True,
     ).run_blocking()

@@ -35,20 +35,22 @@ ANSWER_LIMIT_S: Final = 2.0
 
 
 def full_disks(
-    folders: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = ENOUGH_BYTES
+    directories: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = ENOUGH_BYTES
 ) -> tuple[FullDisk, ...]:
     """Return the nearly full file systems of these directories, each with its first directory.
 
     `warned` are the directories of the last result. The percentages are those of df(1).
     """
     found, seen = [], set[int]()
-    for folder in folders:
+    for directory in directories:
         with contextlib.suppress(OSError):  # a node without a vote has no etcd directory
-            device, disk = folder.stat().st_dev, os.statvfs(folder)
+            device, disk = directory.stat().st_dev, os.statvfs(directory)
             space = _percent(disk.f_blocks - disk.f_bfree, disk.f_bavail, enough_bytes // (disk.f_frsize or 1))
             inodes = _percent(disk.f_files - disk.f_ffree, disk.f_favail, ENOUGH_INODES)
-            if device not in seen and max(space, inodes) >= (CLEAR_PERCENT if str(folder) in warned else WARN_PERCENT):
-                found.append(FullDisk(folder=str(folder), percent=max(space, inodes), of_inodes=inodes > space))
+            if device not in seen and max(space, inodes) >= (
+                CLEAR_PERCENT if str(directory) in warned else WARN_PERCENT
+            ):
+                found.append(FullDisk(folder=str(directory), percent=max(space, inodes), of_inodes=inodes > space))
             seen.add(device)
     return tuple(found)
 
@@ -58,7 +60,7 @@ def _percent(used: int, free: int, enough: int) -> int:
     return math.ceil(100 * used / (used + free)) if used and free < enough else 0
 
 
-def data_folders(specs: Iterable[ResourceSpec], types: TypeCatalogue) -> dict[Path, str]:
+def data_directories(specs: Iterable[ResourceSpec], types: TypeCatalogue) -> dict[Path, str]:
     """Return the data directories of resources, each with its resource's name.
 
     Network file systems are skipped: a call that waits for the server would block their unmount.
@@ -68,8 +70,8 @@ def data_folders(specs: Iterable[ResourceSpec], types: TypeCatalogue) -> dict[Pa
         on_server = spec.type == "file_system" and is_network_source(str(spec.properties.get("device")))
         manifest = None if on_server else types.find(spec.type)
         for one in manifest.properties if manifest is not None else ():
-            if one.holds_data and (folder := spec.properties.get(one.name, one.default)):
-                found[Path(str(folder))] = spec.name
+            if one.holds_data and (directory := spec.properties.get(one.name, one.default)):
+                found[Path(str(directory))] = spec.name
     return found
 
 
@@ -90,8 +92,8 @@ class DiskSpaceTask:
         while True:
             found = await self._look((paths.state, paths.store, paths.log, paths.run), "", ENOUGH_BYTES)
             if specs := self._resources_here():
-                for folder, resource in (await in_thread(data_folders, specs, self._types())).items():
-                    found += await self._look((folder,), resource, ENOUGH_DATA_BYTES)
+                for directory, resource in (await in_thread(data_directories, specs, self._types())).items():
+                    found += await self._look((directory,), resource, ENOUGH_DATA_BYTES)
             self.full = tuple(found)
             await self._context.rest(CHECK_INTERVAL_S)
 
@@ -106,13 +108,13 @@ class DiskSpaceTask:
             or (spec.group in owned and resource_fact(view, spec).state == "online")
         ]
 
-    async def _look(self, folders: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
+    async def _look(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
         """Return the full disks of some directories. A hung disk keeps its last result, and blocks only one thread."""
-        before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in folders]
-        work = self._work.setdefault(folders, DiskWork(str(folders[0]), ANSWER_LIMIT_S))
+        before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in directories]
+        work = self._work.setdefault(directories, DiskWork(str(directories[0]), ANSWER_LIMIT_S))
         try:
-            found = await work.run(lambda: full_disks(folders, [disk.folder for disk in before], enough_bytes))
+            found = await work.run(lambda: full_disks(directories, [disk.folder for disk in before], enough_bytes))
         except DiskNotResponding:
             return before
-        del self._work[folders]
+        del self._work[directories]
         return [replace(disk, resource=resource) for disk in found]

@@ -32,9 +32,9 @@ def installed_version(running: Path) -> str:
 
 async def watch_installed_version(context: NodeContext) -> None:
     """Update what this node reports about its software. Never returns."""
-    folder, membership = Path(sys.prefix), context.membership
+    directory, membership = Path(sys.prefix), context.membership
     while True:
-        found = await in_thread(installed_version, folder)
+        found = await in_thread(installed_version, directory)
         if found != membership.software.installed_version:
             membership.software = replace(membership.software, installed_version=found)
         await asyncio.sleep(PAUSE_S)

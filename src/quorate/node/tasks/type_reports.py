@@ -88,18 +88,18 @@ class TypeReportTask:
             self.wake.repeat()
 
 
-def store_types(folder: Path, registered: Mapping[str, RegisteredType], kept: Collection[str]) -> dict[str, str]:
-    """Write each registered type's file to `folder`, and delete all other types there except those in `kept`.
+def store_types(directory: Path, registered: Mapping[str, RegisteredType], kept: Collection[str]) -> dict[str, str]:
+    """Write each registered type's file to `directory`, and delete all other types there except those in `kept`.
 
     Return the types whose files cannot be written, each with the reason.
     """
     not_stored: dict[str, str] = {}
     for name, record in registered.items():
         try:
-            _store(folder / f"{name}.py", record.code.encode())
+            _store(directory / f"{name}.py", record.code.encode())
         except OSError as problem:
-            not_stored[name] = f"its file cannot be written in {folder}: {problem.strerror or problem}"
-    for file in folder.glob("*.py"):
+            not_stored[name] = f"its file cannot be written in {directory}: {problem.strerror or problem}"
+    for file in directory.glob("*.py"):
         if file.stem not in registered and file.stem not in kept:
             try:
                 file.unlink()
@@ -113,8 +113,8 @@ def _store(file: Path, code: bytes) -> None:
     if file.is_file() and file.read_bytes() == code:
         return
     file.parent.mkdir(mode=0o700, exist_ok=True)
-    folder = os.open(file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    directory = os.open(file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        write_file(folder, file.name, code)
+        write_file(directory, file.name, code)
     finally:
-        os.close(folder)
+        os.close(directory)

@@ -47,11 +47,11 @@ def measure_sync_ms(file_paths: FilePaths) -> float:
     The temporary file is in the node's state directory, or its nearest existing parent. Return -1 if this user cannot
     write there.
     """
-    folder = file_paths.state
-    while not folder.is_dir():
-        folder = folder.parent
+    directory = file_paths.state
+    while not directory.is_dir():
+        directory = directory.parent
     try:
-        with tempfile.TemporaryFile(dir=folder) as file:
+        with tempfile.TemporaryFile(dir=directory) as file:
             return _write(file.fileno())
     except OSError:
         return -1.0

@@ -81,8 +81,8 @@ def _own_certificate() -> tuple[bytes, ssl.SSLContext]:
     issued = pki.make_authority("quorate validate")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
-    with tempfile.TemporaryDirectory() as folder:
-        file = Path(folder, "certificate.pem")
+    with tempfile.TemporaryDirectory() as directory:
+        file = Path(directory, "certificate.pem")
         file.write_bytes(issued.certificate + issued.key)
         context.load_cert_chain(file)
     return ssl.PEM_cert_to_DER_cert(issued.certificate.decode()), context

@@ -10,7 +10,7 @@ import contextlib
 from datetime import UTC, datetime
 from pathlib import Path
 
-from quorate.files.paths import flush_folder
+from quorate.files.paths import fsync_directory
 from quorate.model.base import Damaged, LocalValue, decode, encode
 from quorate.model.problems import Refused, error, quoted, similar_name
 from quorate.model.quorum.witness_host import WitnessKeys, WitnessRecord
@@ -21,7 +21,7 @@ from quorate.node.keys.certificate_renewal import renewal_reason
 ARCHIVED_SUFFIX = ".retired"
 
 
-class WitnessFolder(LocalValue):
+class WitnessDirectory(LocalValue):
     """Reads and writes the files of one cluster on a witness host."""
 
     path: Path
@@ -91,9 +91,9 @@ class WitnessFolder(LocalValue):
 
     def archive_data(self, member: int) -> None:
         """Rename the data directory of a removed etcd member, so that it is never used again."""
-        folder = self.data(member)
-        if folder.exists():
-            folder.rename(folder.with_name(folder.name + ARCHIVED_SUFFIX))
+        directory = self.data(member)
+        if directory.exists():
+            directory.rename(directory.with_name(directory.name + ARCHIVED_SUFFIX))
 
 
 def witness_root(file_paths: FilePaths) -> Path:
@@ -101,46 +101,48 @@ def witness_root(file_paths: FilePaths) -> Path:
     return file_paths.root / "var/lib/quorate-witness"
 
 
-def witness_folders(file_paths: FilePaths) -> tuple[WitnessFolder, ...]:
+def witness_directories(file_paths: FilePaths) -> tuple[WitnessDirectory, ...]:
     """Return the directories of all clusters for which this machine is a witness host."""
-    return tuple(WitnessFolder(path.parent) for path in sorted(witness_root(file_paths).glob("*/witness.json")))
+    return tuple(WitnessDirectory(path.parent) for path in sorted(witness_root(file_paths).glob("*/witness.json")))
 
 
-def witness_records(file_paths: FilePaths) -> dict[WitnessFolder, WitnessRecord]:
+def witness_records(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessRecord]:
     """Return every readable record. Corrupt ones are skipped, so that they do not affect other clusters."""
-    found: dict[WitnessFolder, WitnessRecord] = {}
-    for folder in witness_folders(file_paths):
+    found: dict[WitnessDirectory, WitnessRecord] = {}
+    for directory in witness_directories(file_paths):
         with contextlib.suppress(Refused):
-            found[folder] = folder.record()
+            found[directory] = directory.record()
     return found
 
 
-def find_folder(file_paths: FilePaths, cluster: str) -> WitnessFolder:
+def find_directory(file_paths: FilePaths, cluster: str) -> WitnessDirectory:
     """Return the directory of the cluster with this name or ID. Raises Refused if there is none.
 
     If the cluster's record is corrupt, only its ID works.
     """
     records = witness_records(file_paths)
     names = {
-        folder: records[folder].cluster_name if folder in records else folder.path.name
-        for folder in witness_folders(file_paths)
+        directory: records[directory].cluster_name if directory in records else directory.path.name
+        for directory in witness_directories(file_paths)
     }
-    for folder, name in names.items():
-        if cluster.casefold() in {name.casefold(), folder.path.name}:
-            return folder
+    for directory_path, name in names.items():
+        if cluster.casefold() in {name.casefold(), directory_path.path.name}:
+            return directory_path
     listed, near = ", ".join(names.values()) or "none", similar_name(cluster, names.values())
     raise Refused(
         [error("witness_cluster_unknown", where="cluster", similar=near, cluster=quoted(cluster), clusters=listed)]
     )
 
 
-def archive_folder(folder: WitnessFolder) -> Path:
+def archive_directory(directory: WitnessDirectory) -> Path:
     """Archive a cluster's directory, so that this machine is no longer its witness host. Return the new path."""
     number = 1
-    while (kept := folder.path.with_name(f"{folder.path.name}.left-{number}")).exists():
+    while (kept := directory.path.with_name(f"{directory.path.name}.left-{number}")).exists():
         number += 1
-    folder.record_path.rename(folder.record_path.with_suffix(".left"))  # first: only a directory with a record counts
-    folder.path.rename(kept)
-    flush_folder(kept)
-    flush_folder(kept.parent)
+    directory.record_path.rename(
+        directory.record_path.with_suffix(".left")
+    )  # first: only a directory with a record counts
+    directory.path.rename(kept)
+    fsync_directory(kept)
+    fsync_directory(kept.parent)
     return kept

@@ -24,7 +24,7 @@ from quorate.model.quorum.member_log import MemberLog
 from quorate.model.quorum.witness_host import WitnessedNode, WitnessLog
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.store_client import tls_context
-from quorate.node.witness.files import WitnessFolder
+from quorate.node.witness.files import WitnessDirectory
 
 ASK_LIMIT_S: Final = 2.0
 """The timeout for one node's response."""
@@ -36,10 +36,10 @@ WRITE_S: Final = 1.0
 class WitnessMemberAge:
     """Compares the log of a witness host's etcd member with what the nodes have seen of it."""
 
-    def __init__(self, folder: WitnessFolder) -> None:
-        self._pki = folder.pki
-        self._forwarder = Forwarder((folder.pki / "node.pem", folder.pki / "node.key"), tuple)
-        self._seen = SeenWitnessLog(folder.seen_log)
+    def __init__(self, directory: WitnessDirectory) -> None:
+        self._pki = directory.pki
+        self._forwarder = Forwarder((directory.pki / "node.pem", directory.pki / "node.key"), tuple)
+        self._seen = SeenWitnessLog(directory.seen_log)
 
     async def may_start(self, own: MemberLog, nodes: tuple[WitnessedNode, ...], waited_s: float) -> StartDecision:
         """Query all nodes, and decide whether the member may start with the log on its disk.

@@ -10,7 +10,7 @@ from quorate.model.base import Value
 from quorate.model.problems import Refused, error
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import tls_context
-from quorate.node.witness.files import WitnessFolder, archive_folder, find_folder, witness_folders
+from quorate.node.witness.files import WitnessDirectory, archive_directory, find_directory, witness_directories
 from quorate.runtime.threads import in_thread
 
 
@@ -51,7 +51,7 @@ class LeftCluster(Value, frozen=True, kw_only=True):
 
 async def witness_states(file_paths: FilePaths) -> WitnessStates:
     """Return the state of every cluster on this witness host."""
-    return WitnessStates(clusters=tuple([await _state(folder) for folder in witness_folders(file_paths)]))
+    return WitnessStates(clusters=tuple([await _state(directory) for directory in witness_directories(file_paths)]))
 
 
 async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> LeftCluster:
@@ -59,13 +59,13 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
 
     Raises Refused if the cluster still counts its vote. With `force`, it also leaves if that is unknown.
     """
-    folder = find_folder(file_paths, cluster)
-    state = await _state(folder)
+    directory = find_directory(file_paths, cluster)
+    state = await _state(directory)
     name = state.cluster_name
     if state.problem and not force:
         why = state.problem
         raise Refused([error("witness_vote_unchecked", where="cluster", override="--force", cluster=name, problem=why)])
-    lists = {} if state.problem else await _nodes_that_list_member(folder)
+    lists = {} if state.problem else await _nodes_that_list_member(directory)
     silent = [node for node in state.nodes if node not in lists]
     nodes_know = len(state.nodes) - len(silent) >= majority_of(len(state.nodes))
     if nodes_know:
@@ -75,32 +75,32 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
     if not nodes_know and not force:
         nodes = ", ".join(silent) or "any node"
         raise Refused([error("witness_vote_unknown", where="cluster", override="--force", cluster=name, nodes=nodes)])
-    return LeftCluster(cluster_name=name, kept=str(await in_thread(archive_folder, folder)))
+    return LeftCluster(cluster_name=name, kept=str(await in_thread(archive_directory, directory)))
 
 
-async def _nodes_that_list_member(folder: WitnessFolder) -> dict[str, bool]:
+async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool]:
     """Return for each responding node whether it lists an etcd member of this witness host.
 
     The member itself is queried too, under the name "". A single node may have a stale member list, but a majority of
     the nodes knows every vote that was granted.
     """
-    record = folder.record()
+    record = directory.record()
     own = f"https://{record.address}:{record.peer_port}"
     urls = {node.name: f"https://{node.fabric_address}:{node.peer_port}" for node in record.nodes} | {"": own}
     found: dict[str, bool] = {}
-    async with contextlib.aclosing(Peers(tls_context(folder.pki))) as peers:
+    async with contextlib.aclosing(Peers(tls_context(directory.pki))) as peers:
         for name, url in urls.items():
             with contextlib.suppress(PeerUnreachable):
                 found[name] = any(own in member.peerURLs for member in await peers.members(url))
     return found
 
 
-async def _state(folder: WitnessFolder) -> WitnessedState:
+async def _state(directory: WitnessDirectory) -> WitnessedState:
     try:
-        record, kept = folder.record(), folder.kept()
-        peers = Peers(tls_context(folder.pki))
+        record, kept = directory.record(), directory.kept()
+        peers = Peers(tls_context(directory.pki))
     except (Refused, OSError, ValueError) as problem:
-        known = folder.path.name
+        known = directory.path.name
         return WitnessedState(
             cluster_id=known,
             cluster_name=known,

@@ -65,7 +65,7 @@ from quorate.node.etcd.release_check import check_etcd, version_of
 from quorate.node.hardening import lock_for_process, log
 from quorate.node.log_size import keep_logs_short
 from quorate.node.store_client import tls_context
-from quorate.node.witness.files import WitnessFolder, witness_folders, witness_root
+from quorate.node.witness.files import WitnessDirectory, witness_directories, witness_root
 from quorate.node.witness.member_age import WitnessMemberAge
 from quorate.node.witness.routes import WitnessRoutes
 from quorate.runtime.child_programs import end_owned, start_owned
@@ -89,16 +89,16 @@ ASK_PAUSE_S: Final = 0.2
 class WitnessedCluster:
     """Runs the witness host's etcd member for one cluster."""
 
-    def __init__(self, folder: WitnessFolder, etcd: str) -> None:
-        self._folder = folder
-        self._record = folder.record()
+    def __init__(self, directory: WitnessDirectory, etcd: str) -> None:
+        self._directory = directory
+        self._record = directory.record()
         self._etcd = etcd
-        pki = folder.pki
+        pki = directory.pki
         self._tls = MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem")
         self._last_logged = ""
         self._restart = asyncio.Event()
         """Set if the work must restart: the keys have changed, or the disk was rolled back."""
-        self._age = WitnessMemberAge(folder)
+        self._age = WitnessMemberAge(directory)
         self._needed_at = 0.0
         """When a node first tried to reach the member that is not running; 0.0 if none has."""
 
@@ -109,11 +109,11 @@ class WitnessedCluster:
             self._restart.clear()
 
     async def _work(self) -> None:
-        peers = Peers(tls_context(self._folder.pki))
+        peers = Peers(tls_context(self._directory.pki))
         routes = WitnessRoutes(self._record.address, peers)
         others: dict[str, Callable[[], Awaitable[None]]] = {
             "witness routes": lambda: self._maintain_routes(routes),
-            "witness logs": lambda: keep_logs_short(self._folder.path),
+            "witness logs": lambda: keep_logs_short(self._directory.path),
             "witness log position": lambda: self._age.report_regularly(
                 self._own_endpoint, lambda: self._record.nodes, self._restart.set
             ),
@@ -138,8 +138,8 @@ class WitnessedCluster:
                 else:  # the cluster removes the member and adds a new one, as if all its data were lost
                     await self._answer_until_change(peers, "lacks data", listed, decision)
             case CreateMember(id=member, former=former):
-                await in_thread(self._folder.archive_data, former)
-                await in_thread(self._folder.note_created, member)
+                await in_thread(self._directory.archive_data, former)
+                await in_thread(self._directory.note_created, member)
                 initial = next(m for m in listed if (own := self._own_member(m)) is not None and own.id == member)
                 await self._run_member(peers, member, initial)
             case NoMember():
@@ -147,14 +147,16 @@ class WitnessedCluster:
                 await self._answer_until_change(peers, "waiting", listed, decision)
             case MemberDataLost(id=member):
                 self._log_once(
-                    f"the data of etcd member {member:x} are missing in {self._folder.path}; this witness "
+                    f"the data of etcd member {member:x} are missing in {self._directory.path}; this witness "
                     "host needs a new member"
                 )
                 await self._answer_until_change(peers, "lacks data", listed, decision)
 
     async def _decide(self, peers: Peers) -> tuple[list[tuple[Member, ...]], WitnessHostDecision]:
         listed = await self._listed(peers)
-        return listed, witness_decision(self._own_members(listed), self._folder.kept(), self._folder.created_members())
+        return listed, witness_decision(
+            self._own_members(listed), self._directory.kept(), self._directory.created_members()
+        )
 
     async def _answer_until_change(
         self, peers: Peers, reported_state: str, listed: list[tuple[Member, ...]], former: WitnessHostDecision
@@ -204,7 +206,7 @@ class WitnessedCluster:
         This waits for the nodes' responses, which is harmless as long as no node needs the member.
         """
         try:
-            own = await in_thread(read_log_end, self._folder.data(member))
+            own = await in_thread(read_log_end, self._directory.data(member))
         except UnreadableLog as problem:
             self._log_once(f"the age of the data on this disk is not known: {problem}")
             return True
@@ -213,7 +215,7 @@ class WitnessedCluster:
                 f"etcd member {member:x} has a directory without a WAL; this witness host needs a new member"
             )
             return False
-        if await in_thread(has_wrong_log, self._folder.data(member), f"{member:x}"):
+        if await in_thread(has_wrong_log, self._directory.data(member), f"{member:x}"):
             self._log_once(f"the data of member {member:x} do not fit its WAL; this witness host needs a new member")
             return False
         loop = asyncio.get_running_loop()
@@ -246,16 +248,16 @@ class WitnessedCluster:
         # Nodes connect from changing addresses. So etcd checks that the cluster's CA signed a node's certificate, but
         # does not match the certificate's addresses against the source address.
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
-        self._folder.data(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with self._folder.log.open("ab") as output:
+        self._directory.data(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with self._directory.log.open("ab") as output:
             process = await start_owned(command(settings, binary, version), etcd_environment(), output=output)
         try:
             status = await process.wait()
         finally:
             await end_owned(process, END_LIMIT_S)
-        self._log_once(f"etcd member {member:x} has exited with status {status}: see {self._folder.log}")
+        self._log_once(f"etcd member {member:x} has exited with status {status}: see {self._directory.log}")
         # A removed member exits immediately. If the disk predates its successor, only the nodes can add a new member.
-        forgotten = forgotten_members(self._own_members(await self._listed(peers)), self._folder.created_members())
+        forgotten = forgotten_members(self._own_members(await self._listed(peers)), self._directory.created_members())
         async with self._status_server("lacks data" if forgotten else "waiting", forgotten):
             await asyncio.sleep(CHECK_INTERVAL_S)
 
@@ -265,7 +267,7 @@ class WitnessedCluster:
         names = tuple((m.name or MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in listed if m.peerURLs)
         return MemberSettings(
             name=MEMBER_NAME,
-            data_dir=self._folder.data(member),
+            data_dir=self._directory.data(member),
             client=self._own_endpoint.removeprefix("https://"),
             peer=address,
             initial_cluster=names or ((MEMBER_NAME, address),),
@@ -329,7 +331,7 @@ class WitnessedCluster:
         """Keep the routes to the nodes working, and read the nodes' addresses and new keys regularly."""
         loop = asyncio.get_running_loop()
         learn_at, ask_at = loop.time() + CHECK_INTERVAL_S, loop.time()
-        async with EtcdClient([self._own_endpoint], tls=tls_context(self._folder.pki)) as own:
+        async with EtcdClient([self._own_endpoint], tls=tls_context(self._directory.pki)) as own:
             while True:
                 await routes.keep(self._record.nodes)
                 if loop.time() >= learn_at:
@@ -341,14 +343,14 @@ class WitnessedCluster:
 
     async def _renew_keys(self) -> bool:
         """Fetch new keys if the cluster's shared keys were replaced. Return True while that is in progress."""
-        answer = await in_thread(ask_for_keys, self._folder, self._record)
+        answer = await in_thread(ask_for_keys, self._directory, self._record)
         if answer is None:
             return False
-        if answer.key_progress != self._record.key_progress or self._folder.certificate_expires():
+        if answer.key_progress != self._record.key_progress or self._directory.certificate_expires():
             self._record = replace(self._record, key_progress=answer.key_progress)
             try:
-                await in_thread(self._folder.write_keys, answer)
-                await in_thread(self._folder.write_record, self._record)
+                await in_thread(self._directory.write_keys, answer)
+                await in_thread(self._directory.write_record, self._record)
             except OSError as problem:
                 self._log_once(f"the new keys cannot be written: {problem}")
                 return True
@@ -372,7 +374,7 @@ class WitnessedCluster:
         if nodes and (learned := replace(self._record, nodes=nodes, profile=profile, etcd=etcd)) != self._record:
             self._record = learned
             with contextlib.suppress(OSError):
-                await in_thread(self._folder.write_record, self._record)
+                await in_thread(self._directory.write_record, self._record)
 
 
 async def serve(file_paths: FilePaths, etcd: str = "") -> int:
@@ -407,38 +409,38 @@ async def serve(file_paths: FilePaths, etcd: str = "") -> int:
 
 def _update_tasks(file_paths: FilePaths, etcd: str, running: dict[str, asyncio.Task[None]]) -> None:
     """Start a task for each new cluster, and cancel the tasks of clusters that this machine has left."""
-    folders = {folder.path.name: folder for folder in witness_folders(file_paths)}
+    directories = {directory.path.name: directory for directory in witness_directories(file_paths)}
     for name, task in list(running.items()):
         if task.done():
             del running[name]
-        elif name not in folders and not task.cancelling():
+        elif name not in directories and not task.cancelling():
             task.cancel()  # `quorate witness leave` has renamed the directory
-    for name, folder in folders.items():
+    for name, directory_path in directories.items():
         if name not in running:
-            running[name] = start_task(_serve_cluster(folder, etcd), f"witness {name}")
+            running[name] = start_task(_serve_cluster(directory_path, etcd), f"witness {name}")
 
 
-async def _serve_cluster(folder: WitnessFolder, etcd: str) -> None:
+async def _serve_cluster(directory: WitnessDirectory, etcd: str) -> None:
     """Serve one cluster until the task is cancelled. After a problem, log it once and retry."""
     last_logged = ""
     while True:
         try:
-            await WitnessedCluster(folder, etcd).run()
+            await WitnessedCluster(directory, etcd).run()
         except Exception as problem:  # noqa: BLE001 - no problem of one cluster may cost the others their votes
-            text = f"{folder.path.name}: {type(problem).__name__}: {problem}; the witness host tries again"
+            text = f"{directory.path.name}: {type(problem).__name__}: {problem}; the witness host tries again"
             if text != last_logged:
                 log(text, "witness")
             last_logged = text
         await asyncio.sleep(CHECK_INTERVAL_S)
 
 
-def ask_for_keys(folder: WitnessFolder, record: WitnessRecord) -> WitnessKeys | None:
+def ask_for_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKeys | None:
     """Request the current keys from a cluster's nodes. Return the first response, or None if none responds.
 
     The witness host and the nodes authenticate each other by their public keys, not by a CA. So a machine that was off
     when the CA was replaced can still request keys (decision 0151).
     """
-    request = pki.make_request((folder.pki / key_names.NODE_KEY).read_bytes(), record.name).decode()
+    request = pki.make_request((directory.pki / key_names.NODE_KEY).read_bytes(), record.name).decode()
     body = WitnessKeysRequest(certificate_request=request, key_progress=record.key_progress)
     for node in record.nodes:
         for address in node.addresses.values():

@@ -66,9 +66,9 @@ class DiskWatch:
 
     def _finished_writes(self) -> int | None:
         """Return how many writes the device has completed, or None if no write is in flight."""
-        folder = Path("/sys/class/block", Path(self._path).name)
+        directory = Path("/sys/class/block", Path(self._path).name)
         with contextlib.suppress(OSError):
-            if int((folder / "inflight").read_text().split()[1]):
-                counters = (folder / "stat").read_text().split()
+            if int((directory / "inflight").read_text().split()[1]):
+                counters = (directory / "stat").read_text().split()
                 return sum(int(count) for field, count in enumerate(counters) if field in _WRITES_DONE)
         return None

@@ -161,25 +161,25 @@ class HostedMounts(Mounts):
             await self._remove_mounts(path, holding)
         self._require_lease()
         try:
-            folder, place, is_guarded = await in_thread(_open_mount_point, point)
+            directory, place, is_guarded = await in_thread(_open_mount_point, point)
         except OSError as problem:
             raise MountFailed(f"{point} cannot be the mount point: {problem.strerror or problem}") from problem
         self._points[point] = place
-        with _closing(folder), _credentials(password) as files:
+        with _closing(directory), _credentials(password) as files:
             options = ",".join((_with_safe_options(options), *(f"credentials=/proc/self/fd/{file}" for file in files)))
             words = ("-t", file_system, "-o", options, path)
             await self._hold(path, holding)
             if isinstance(holding, FileSystemHolding):
                 with contextlib.suppress(OSError):  # mount will report what is wrong with the device
                     await in_thread(file_systems.drop_cache, path)
-                if refusal := await _mount_on(folder, *words):
+                if refusal := await _mount_on(directory, *words):
                     refusal = await wrong_content(path, file_system) or refusal
             elif is_guarded:  # the mount helpers of network file systems look the directory up by name
                 refusal = await _run("mount", *words, str(place), descriptors=files)
             else:
-                refusal = await _mount_by_detour(folder, files, *words)
+                refusal = await _mount_by_detour(directory, files, *words)
         if refusal:
-            raise MountFailed(f"{device} cannot be mounted: {refusal.replace(f'/proc/self/fd/{folder}/.', point)}")
+            raise MountFailed(f"{device} cannot be mounted: {refusal.replace(f'/proc/self/fd/{directory}/.', point)}")
         if not self._mounts(path):  # the sentinel would not find it
             await in_thread(unmount_all, [mount for mount in all_mounts() if mount.point == place][-1:])
             raise MountFailed(f"{device} has another name in /proc/self/mountinfo; use that name")
@@ -430,23 +430,23 @@ def _open_mount_point(point: str) -> tuple[int, Path, bool]:
     """
     with locate_file(point, make_folders=True) as location:
         with contextlib.suppress(FileExistsError):
-            os.mkdir(location.name, 0o755, dir_fd=location.folder)
+            os.mkdir(location.name, 0o755, dir_fd=location.directory)
         path, flags = Path(location.path), os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
-        return os.open(location.name, flags, dir_fd=location.folder), path, location.guarded
+        return os.open(location.name, flags, dir_fd=location.directory), path, location.guarded
 
 
-async def _mount_on(folder: int, *words: str) -> str:
+async def _mount_on(directory: int, *words: str) -> str:
     """Run `mount` with a directory descriptor as its target. Return the result of `_run`."""
-    return await _run("mount", "--no-canonicalize", *words, f"/proc/self/fd/{folder}/.", descriptors=(folder,))
+    return await _run("mount", "--no-canonicalize", *words, f"/proc/self/fd/{directory}/.", descriptors=(directory,))
 
 
-async def _mount_by_detour(folder: int, files: tuple[int, ...], *words: str) -> str:
-    """Mount on a temporary root-owned directory, then bind-mount it to `folder`. Return the result of `_run`."""
+async def _mount_by_detour(directory: int, files: tuple[int, ...], *words: str) -> str:
+    """Mount on a temporary root-owned directory, then bind-mount it to `directory`. Return the result of `_run`."""
     detour = tempfile.mkdtemp(prefix="quorate-mount-", dir="/run")
     try:
         refusal = await _run("mount", *words, detour, descriptors=files)
         if not refusal:
-            refusal = await _mount_on(folder, "--bind", detour)
+            refusal = await _mount_on(directory, "--bind", detour)
             refusal = await _run("umount", "--no-canonicalize", "--internal-only", detour) or refusal
         return refusal
     finally:

@@ -284,7 +284,7 @@ class HostedProcesses(Processes):
                 self._log(f"the program cannot reach the cluster, because its socket cannot be opened: {problem}")
         return Launch(
             arguments=program.arguments,
-            working_folder=program.working_folder,
+            working_directory=program.working_folder,
             environment=environment,
             user=program.user,
             log_path=program.log_path,
@@ -323,9 +323,9 @@ class _Registration:
         """Register the sandbox's init process. Raises HoldRefused."""
         await self._register(ProcessHolding(pid, start_time_ticks))
 
-    async def register_control_group(self, folder: Path) -> None:
+    async def register_control_group(self, directory: Path) -> None:
         """Register the cgroup of a sandbox that shares the host's PID namespace. Raises HoldRefused."""
-        await self._register(ControlGroupHolding(str(folder)))
+        await self._register(ControlGroupHolding(str(directory)))
 
     async def _register(self, holding: Holding) -> None:
         self._holding = holding

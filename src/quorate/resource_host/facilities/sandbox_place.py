@@ -7,7 +7,7 @@ import os
 from pathlib import Path, PurePosixPath
 
 from quorate.adapters import systemd
-from quorate.files.control_groups import control_group_folder, control_group_of
+from quorate.files.control_groups import cgroup_directory, control_group_of
 from quorate.files.mounts import mounts_are_shared
 from quorate.sdk.facilities import CannotStart
 
@@ -32,7 +32,7 @@ async def _find_parent() -> Path | None:
     unit = next((group for group in (own, *own.parents) if group.suffix == ".service"), None)
     if unit is None or os.geteuid() != 0 or not systemd.is_running() or not mounts_are_shared():
         return None
-    if not (control_group_folder(str(unit)) / "cgroup.kill").exists():  # cgroup v1, or a kernel before 5.14
+    if not (cgroup_directory(str(unit)) / "cgroup.kill").exists():  # cgroup v1, or a kernel before 5.14
         return None
     needed = {"KillMode": "mixed", "SendSIGKILL": "yes", "Delegate": "yes", "MainPID": str(os.getppid())}
     try:
@@ -40,4 +40,4 @@ async def _find_parent() -> Path | None:
             return None
     except systemd.SystemdFailed as problem:
         raise CannotStart(f"systemd does not report the settings of {unit.name}: {problem}") from problem
-    return control_group_folder(str(unit if own == unit else own.parent))
+    return cgroup_directory(str(unit if own == unit else own.parent))

@@ -38,10 +38,10 @@ class StartNote(Value, frozen=True):
 
 
 class StartNotes:
-    """The start markers of one node. `folder` is persistent, and `marks` is a directory that a reboot clears."""
+    """The start markers of one node. `directory` is persistent, and `marks` is a directory that a reboot clears."""
 
-    def __init__(self, folder: Path, marks: Path, host: str) -> None:
-        self._folder = folder
+    def __init__(self, directory: Path, marks: Path, host: str) -> None:
+        self._directory = directory
         self._marks = marks
         self._host = host
 
@@ -49,8 +49,8 @@ class StartNotes:
         """Record that this host is starting a resource. Blocks on fsync. Raises OSError."""
         note = StartNote(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
         _write(self._mark(spec.resource_id), note)
-        make_folder(self._folder, 0o700)
-        _write(self._folder / f"{spec.resource_id}{SUFFIX}", note, lasting=True)
+        make_folder(self._directory, 0o700)
+        _write(self._directory / f"{spec.resource_id}{SUFFIX}", note, lasting=True)
 
     def update(self, spec: Open, at_once: set[str]) -> None:
         """Update what `stop` needs: the properties in `at_once`, re-encrypted secrets, new disks. Raises OSError."""
@@ -66,13 +66,13 @@ class StartNotes:
 
     def delete(self, resource_id: str) -> None:
         """Delete the marker of a stopped resource. If that fails, the agent is merely called once more."""
-        for path in (self._folder / f"{resource_id}{SUFFIX}", self._mark(resource_id)):
+        for path in (self._directory / f"{resource_id}{SUFFIX}", self._mark(resource_id)):
             with contextlib.suppress(OSError):
                 path.unlink()
 
     def read(self, resource_id: str) -> StartNote | None:
         """Return the marker of a resource, or None if there is no readable one."""
-        for path in (self._mark(resource_id), self._folder / f"{resource_id}{SUFFIX}"):
+        for path in (self._mark(resource_id), self._directory / f"{resource_id}{SUFFIX}"):
             with contextlib.suppress(OSError, Damaged):
                 return decode(path.read_bytes(), StartNote)
         return None
@@ -82,7 +82,7 @@ class StartNotes:
         renamed = 0
         with contextlib.suppress(OSError, ValueError):
             renamed = int((self._marks / f"{self._host}.pid").read_text())
-        for resource_id in noted_resources(self._folder):
+        for resource_id in noted_resources(self._directory):
             note = self.read(resource_id) if self._mark(resource_id).exists() else None
             if (
                 note is not None
@@ -96,11 +96,11 @@ class StartNotes:
 
 
 def _write(path: Path, note: StartNote, *, lasting: bool = False) -> None:
-    folder = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
+    directory = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        write_file(folder, path.name, encode(note), lasting=lasting)
+        write_file(directory, path.name, encode(note), lasting=lasting)
     finally:
-        os.close(folder)
+        os.close(directory)
 
 
 def _runs(pid: int, start_time: int) -> bool:

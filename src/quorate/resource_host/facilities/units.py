@@ -23,7 +23,7 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
-from quorate.files.control_groups import control_group_folder, freeze, processes_in
+from quorate.files.control_groups import cgroup_directory, freeze, processes_in
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
 from quorate.model.resources.unit_forms import UnitForm
 from quorate.resource_host.facilities.holdings import HoldingsClient
@@ -218,13 +218,13 @@ async def _last_words(unit: str, since_s: float) -> str:
 
 def _thaw_if_empty(control_group: str) -> None:
     """Thaw a cgroup that was left frozen after its unit was killed. A new program would never run in it."""
-    folder = control_group_folder(control_group)
-    if control_group and not processes_in(folder):
-        freeze(folder, frozen=False)
+    directory = cgroup_directory(control_group)
+    if control_group and not processes_in(directory):
+        freeze(directory, frozen=False)
 
 
 def _processes_of(status: UnitStatus) -> list[int]:
-    return processes_in(control_group_folder(status.control_group))
+    return processes_in(cgroup_directory(status.control_group))
 
 
 def _has_left(status: UnitStatus) -> bool:

@@ -291,11 +291,11 @@ class HostedReplica:
 
     def _write(self, remembered: Remembered) -> None:
         make_folder(self._file.parent)
-        folder = os.open(self._file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        directory = os.open(self._file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
-            write_file(folder, self._file.name, encode(remembered))
+            write_file(directory, self._file.name, encode(remembered))
         finally:
-            os.close(folder)
+            os.close(directory)
 
     async def _report(self) -> None:
         """Report the replica's state, unless a new step is waiting. Each call into the type takes time."""

@@ -57,30 +57,36 @@ class ManifestAnswer(Value, frozen=True, kw_only=True):
     problem: str = ""
 
 
-def types_folder() -> Path:
+def types_directory() -> Path:
     """Return the directory of the type files that are local to this node."""
     return Path(os.environ.get("QUORATE_ROOT", "/")) / "etc/quorate/types"
 
 
-def _registered_folder() -> Path:
+def _registered_directory() -> Path:
     """Return the directory in which the daemon keeps registered types (`FilePaths.registered_types`)."""
     return Path(os.environ.get("QUORATE_ROOT", "/")) / "var/lib/quorate/types"
 
 
-def _folders() -> list[Path]:
+def _directories() -> list[Path]:
     """Return the type directories that this user can read. Only root can read the registered types."""
-    return [folder for folder in (_registered_folder(), types_folder()) if os.access(folder, os.R_OK | os.X_OK)]
+    return [
+        directory
+        for directory in (_registered_directory(), types_directory())
+        if os.access(directory, os.R_OK | os.X_OK)
+    ]
 
 
 def type_file(name: str) -> Path | None:
     """Return the file of a type on this node, or None if the type has no file of its own."""
-    files = (folder / f"{name}.py" for folder in _folders() if TYPE_NAME.fullmatch(name))
+    files = (directory / f"{name}.py" for directory in _directories() if TYPE_NAME.fullmatch(name))
     return next((file for file in files if file.exists()), None)
 
 
 def own_type_names() -> tuple[str, ...]:
     """Return the names of all types in files and in installed packages."""
-    names = {path.stem for folder in _folders() for path in folder.glob("*.py") if TYPE_NAME.fullmatch(path.stem)}
+    names = {
+        path.stem for directory in _directories() for path in directory.glob("*.py") if TYPE_NAME.fullmatch(path.stem)
+    }
     return tuple(sorted(names | set(entry_points(group=ENTRY_POINTS).names)))
 
 
@@ -158,7 +164,7 @@ def versioned_manifest(name: str) -> Manifest:
     path = getattr(sys.modules[kind.__module__], "__file__", None)
     if not version and path:
         version = version_of(Path(path).read_bytes())
-    is_registered = isinstance(place, Path) and place.parent == _registered_folder()
+    is_registered = isinstance(place, Path) and place.parent == _registered_directory()
     return replace(kind.manifest, code_version=version, is_registered=is_registered)
 
 

@@ -73,10 +73,10 @@ def local_repository(options: Mapping[str, str]) -> str:
     return options.get("repo1-path", "/var/lib/pgbackrest") if is_local else ""
 
 
-def archive_settings(backup_options: Collection[str], given: Collection[str], folder: str) -> dict[str, str]:
+def archive_settings(backup_options: Collection[str], given: Collection[str], directory: str) -> dict[str, str]:
     """Return the defaults for WAL archiving. `given` holds the names of the administrator's settings."""
     if backup_options:
-        command = f"/bin/sh {folder}/{ARCHIVE_SCRIPT} %p %f"
+        command = f"/bin/sh {directory}/{ARCHIVE_SCRIPT} %p %f"
         return {"archive_mode": "on", "archive_command": command, "archive_timeout": "60s"}
     # After backups were turned off, `archive_mode` stays on until a restart. Without a command, the disk would fill.
     return {} if any(name.lower().startswith("archive_") for name in given) else {"archive_command": "/bin/true"}

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.files.paths import locate_file, write_file
 from quorate.model.base import Damaged, Value, decode, encode, replace
-from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.setting import LoadedSetting
@@ -64,7 +64,7 @@ class Changes:
     """Applies changed properties to one server. `file` returns the file for the last known good settings."""
 
     def __init__(
-        self, folders: Folders, server: Server, setting: LoadedSetting, file: Callable[[], Path | None]
+        self, directories: Directories, server: Server, setting: LoadedSetting, file: Callable[[], Path | None]
     ) -> None:
         self.problem = ""
         """Why the server does not use the current properties, or "" if they are valid."""
@@ -75,7 +75,7 @@ class Changes:
         self._starting: _ForStart | None = None
         self._started: _ForStart | None = None
         """The settings of the last start, and of the last successful start."""
-        self._folders, self._server, self._setting = folders, server, setting
+        self._directories, self._server, self._setting = directories, server, setting
         self._working: Settings | None = None
         """The properties that the server last accepted."""
         self._tried: Settings | None = None
@@ -109,8 +109,8 @@ class Changes:
 
     async def look_at_programs(self, settings: Settings) -> None:
         """Record which binaries the server will start with."""
-        await self._folders.look(settings)
-        self._program = await self._folders.program_identity()
+        await self._directories.look(settings)
+        self._program = await self._directories.program_identity()
 
     async def step(self, wanted: Settings) -> None:
         """Apply any changes to the running server. Raise QueryFailed or ResourceFailed."""
@@ -128,7 +128,7 @@ class Changes:
         self._tried, self._due_s = wanted, running_time_s() + (RETRY_S if self.problem else LOOK_S)
         names = {name for (name,) in await self._server.query(PENDING)}
         names.update(while_running(self._server.settings, self._working or wanted)[1])
-        is_replaced = await self._folders.program_identity() != self._program
+        is_replaced = await self._directories.program_identity() != self._program
         self.pending = (*sorted(names), *(NEW_PROGRAMS,) * is_replaced)
 
     async def _read_note(self) -> None:
@@ -146,7 +146,7 @@ class Changes:
 
         def write() -> None:
             with locate_file(str(file), make_folders=True) as place:
-                write_file(place.folder, place.name, encode(note))
+                write_file(place.directory, place.name, encode(note))
 
         if file is not None and note != self._noted:
             self._noted = note

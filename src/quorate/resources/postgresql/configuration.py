@@ -30,7 +30,7 @@ _NAME_BYTES: Final = 63
 SLOT_PREFIX: Final = "quorate_"
 """The name prefix of a standby's replication slot on the primary."""
 
-SOCKET_FOLDER: Final = "socket"
+SOCKET_DIRECTORY: Final = "socket"
 """The only subdirectory in which the server's user can create files."""
 MAIN: Final = "postgresql.conf"
 REPLICATION: Final = "replication.conf"
@@ -101,19 +101,19 @@ def fixed_values(settings: Settings, *, copies_slots: bool) -> dict[str, str]:
     return FIXED | level | ({"hot_standby_feedback": "on"} if copies_slots else {})
 
 
-def main_file(settings: Settings, folder: str, log_disk_bytes: int, version: str) -> str:
-    """Return the contents of `postgresql.conf`. `folder` is the configuration directory."""
+def main_file(settings: Settings, directory: str, log_disk_bytes: int, version: str) -> str:
+    """Return the contents of `postgresql.conf`. `directory` is the configuration directory."""
     values = {
         **_DEFAULTS,
         "max_slot_wal_keep_size": f"{min(log_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a stale slot must not fill the disk
         **({"allow_alter_system": "off"} if version >= "17" else {}),  # it could empty synchronous_standby_names
-        **archive_settings(settings.backup_options, settings.given, folder),
+        **archive_settings(settings.backup_options, settings.given, directory),
         **settings.given,
         **fixed_values(settings, copies_slots=False),
         "quorate.name_prefix": NAME_PREFIX,  # without it, standbys of versions 1.0 and 1.1 use their bare node names
-        "hba_file": f"{folder}/{ACCESS}",
-        "ident_file": f"{folder}/{USER_NAMES}",
-        "unix_socket_directories": f"{folder}/{SOCKET_FOLDER}",
+        "hba_file": f"{directory}/{ACCESS}",
+        "ident_file": f"{directory}/{USER_NAMES}",
+        "unix_socket_directories": f"{directory}/{SOCKET_DIRECTORY}",
         "listen_addresses": ", ".join(settings.listen_addresses),
         "port": str(settings.port),
         "shared_preload_libraries": ", ".join(settings.preload),
@@ -126,9 +126,9 @@ def setting_lines(values: Mapping[str, str]) -> str:
     return "".join(f"{name} = {_quoted(value)}\n" for name, value in values.items())
 
 
-def replication_file(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> str:
+def replication_file(setting: ReplicationSetting, settings: Settings, directory: str, node: str) -> str:
     """Return the contents of the file with the settings that change at run time."""
-    values = dict(zip(CHANGING, replication_values(setting, settings, folder, node), strict=True))
+    values = dict(zip(CHANGING, replication_values(setting, settings, directory, node), strict=True))
     if setting.copies_slots and setting.primary is not None:
         values |= {"primary_slot_name": slot_name(node), "sync_replication_slots": "on"}
     if setting.slots_of_members:
@@ -136,11 +136,11 @@ def replication_file(setting: ReplicationSetting, settings: Settings, folder: st
     return setting_lines(values)
 
 
-def replication_values(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> tuple[str, ...]:
+def replication_values(setting: ReplicationSetting, settings: Settings, directory: str, node: str) -> tuple[str, ...]:
     """Return the value of each parameter in `CHANGING`."""
     primary, login = setting.primary, setting.login
     name = standby_name(node)
-    source = _receiver_connection(primary, login, settings, folder, name) if primary and login else ""
+    source = _receiver_connection(primary, login, settings, directory, name) if primary and login else ""
     return str(setting.number), setting.acknowledged_by, source
 
 
@@ -168,38 +168,40 @@ def password_file(password: str) -> str:
     return f"*:*:*:{ROLE}:{password}\n"
 
 
-def connection(primary: Replica, login: Login, settings: Settings, folder: str, *, password: str = "") -> str:
+def connection(primary: Replica, login: Login, settings: Settings, directory: str, *, password: str = "") -> str:
     """Return the conninfo string with which a program queries another replica or copies its data.
 
     Every user can see a program's arguments. So pass a program's password in PGPASSWORD, not in `password`.
     """
     own = {"application_name": COPY_SESSION, **_KEEPALIVE, **({"password": password} if password else {})}
-    return _connection(_place(primary, settings, folder) | client_values(login, folder, CERTIFICATE) | own, SESSION)
+    return _connection(
+        _place(primary, settings, directory) | client_values(login, directory, CERTIFICATE) | own, SESSION
+    )
 
 
-def _receiver_connection(primary: Replica, login: Login, settings: Settings, folder: str, name: str) -> str:
+def _receiver_connection(primary: Replica, login: Login, settings: Settings, directory: str, name: str) -> str:
     # The issuer is included only to change this string. That makes the WAL receiver reconnect before its previous
     # certificate is rejected.
     own = {"application_name": name, "fallback_application_name": login.issuer}
-    values = _place(primary, settings, folder) | client_values(login, folder, RECEIVER_CERTIFICATE) | own
+    values = _place(primary, settings, directory) | client_values(login, directory, RECEIVER_CERTIFICATE) | own
     return _connection(values, RECEIVER_SESSION)
 
 
-def _place(primary: Replica, settings: Settings, folder: str) -> dict[str, str]:
+def _place(primary: Replica, settings: Settings, directory: str) -> dict[str, str]:
     return {
         "host": primary.address,
         "port": str(settings.port),
         "user": ROLE,
         "dbname": "postgres",
-        "passfile": f"{folder}/{PASSWORD}",
+        "passfile": f"{directory}/{PASSWORD}",
         "connect_timeout": "5",
     }
 
 
-def local_connection(settings: Settings, folder: str) -> str:
+def local_connection(settings: Settings, directory: str) -> str:
     """Return the conninfo string with which the resource connects to its own server as the superuser."""
     values = {
-        "host": f"{folder}/{SOCKET_FOLDER}",
+        "host": f"{directory}/{SOCKET_DIRECTORY}",
         "port": str(settings.port),
         "user": settings.user,
         "dbname": "postgres",

@@ -11,7 +11,7 @@ from quorate.model.amounts import size_text
 from quorate.resources.existing_data import another_database
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.configuration import MAIN, connection, slot_name
-from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
@@ -43,7 +43,7 @@ RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN)
 class Copies:
     """Queries the primary on behalf of one replica, and rebuilds the replica from it."""
 
-    def __init__(self, context: Context, folders: Folders, server: Server, logins: Logins) -> None:
+    def __init__(self, context: Context, directories: Directories, server: Server, logins: Logins) -> None:
         self.refusal = ""
         """Why the primary rejected the last query. Empty if it responded, or if it is not running."""
         self.silence = ""
@@ -53,7 +53,7 @@ class Copies:
         self._failed: tuple[Replica, ResourceProblem] | None = None
         self._pause_s = self._next_s = 0.0
         self._context = context
-        self._folders = folders
+        self._directories = directories
         self._server = server
         self._logins = logins
 
@@ -87,8 +87,10 @@ class Copies:
     async def make_tablespaces(self, primary: Replica) -> None:
         """Create directories for the primary's new tablespaces, or the standby would exit. Raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
-            folders = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
-            end = await self._server.run(*shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *folders))
+            directories = [directory for (directory,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
+            end = await self._server.run(
+                *shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *directories)
+            )
             if end.exit_code != 0:
                 user = self._server.settings.user
                 raise ResourceFailed(f"a tablespace needs an empty directory that belongs to {user} ({end.text})")
@@ -110,7 +112,7 @@ class Copies:
         """Try each candidate login. If all are rejected, raise the error of the most likely one."""
         refusals = list[QueryRefused]()
         for login in self._logins.possible:
-            source = connection(primary, login, settings, str(self._folders.run), password=login.password)
+            source = connection(primary, login, settings, str(self._directories.run), password=login.password)
             try:
                 session = await Session.open(f"{source} replication=database")  # clients cannot exhaust such sessions
             except QueryRefused as refusal:
@@ -122,16 +124,16 @@ class Copies:
 
     async def check(self, primary: Replica) -> list[str]:
         """Raise ResourceProblem if a rebuild is impossible, at no cost to the primary. Return its tablespaces."""
-        found = await self._folders.look(self._server.settings)
+        found = await self._directories.look(self._server.settings)
         if found.usable or found.has_diverged:
             await self._require_same_database(primary)
         if await self.ask(primary) is None:  # the response says which application_name the standby must use
             raise ResourceFailed(self.refusal or self.silence)
         try:
-            tablespaces = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
+            tablespaces = [directory for (directory,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not respond: {problem}") from problem
-        await self._folders.replaceable(self._server.settings, tablespaces)
+        await self._directories.replaceable(self._server.settings, tablespaces)
         return tablespaces
 
     @contextlib.contextmanager
@@ -160,7 +162,7 @@ class Copies:
         The data are still marked incomplete afterwards. `from_backup` returns True if it has filled the empty
         directories.
         """
-        found = await self._folders.look(self._server.settings)
+        found = await self._directories.look(self._server.settings)
         if found.usable:
             try:
                 # pg_rewind sees a new timeline only after the primary's first checkpoint.
@@ -168,15 +170,15 @@ class Copies:
             except QueryFailed as problem:
                 raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         assert self._logins.accepted is not None
-        source = connection(primary, self._logins.accepted, self._server.settings, str(self._folders.run))
-        folders = await self._folders.begin_copy(self._server.settings, tablespaces)
+        source = connection(primary, self._logins.accepted, self._server.settings, str(self._directories.run))
+        directories = await self._directories.begin_copy(self._server.settings, tablespaces)
         reason = await self._rewind(source) if found.usable else "there was no usable replica"
         if reason and self._server.settings.copy_from_backup:
-            await self._empty("restoring a backup", folders)
+            await self._empty("restoring a backup", directories)
             reason = "" if await from_backup() else reason
         if reason:
             self._context.log(f"getting a base backup from {primary.node}: {reason}")
-            await self._copy(primary, source, folders)
+            await self._copy(primary, source, directories)
 
     async def _require_same_database(self, primary: Replica) -> None:
         wanted, own = await self.ask(primary), await self._server.control_data()
@@ -187,7 +189,7 @@ class Copies:
 
     async def _rewind(self, source: str) -> str:
         """Run pg_rewind. Return why it could not be used, or "" on success."""
-        settings, file = self._server.settings, str(self._folders.run / MAIN)
+        settings, file = self._server.settings, str(self._directories.run / MAIN)
         await self._unlock("standby.signal")  # after a crash, pg_rewind starts a server
         if not (await self._server.control_data()).has_checkpoint:
             await self._recover()  # otherwise pg_rewind would compare an earlier timeline
@@ -219,17 +221,17 @@ class Copies:
         if end.exit_code != 0:
             raise ResourceFailed(end.text)
 
-    async def _empty(self, detail: str, folders: tuple[str, ...]) -> None:
+    async def _empty(self, detail: str, directories: tuple[str, ...]) -> None:
         await self._server.require_unused(self._server.settings)  # a running server may be why pg_rewind failed
-        await self._run(detail, *shell_command(EMPTY, *folders))
+        await self._run(detail, *shell_command(EMPTY, *directories))
 
     async def _recover(self) -> CallEnd:
-        folders = (self._server.settings.data_folder, str(self._folders.run))
-        return await self._run("replaying the WAL", *shell_command(RECOVER, *folders, self._server.program))
+        directories = (self._server.settings.data_folder, str(self._directories.run))
+        return await self._run("replaying the WAL", *shell_command(RECOVER, *directories, self._server.program))
 
-    async def _copy(self, primary: Replica, source: str, folders: tuple[str, ...]) -> None:
+    async def _copy(self, primary: Replica, source: str, directories: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings
-        await self._empty(detail, folders)
+        await self._empty(detail, directories)
         log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
         words = ("--pgdata", settings.data_folder, *log, "--checkpoint", "fast", "--no-password", "--dbname", source)
         watch = start_task(self._watch_copy(primary, detail), "progress of a copy")

@@ -27,11 +27,11 @@ LOG_END_BYTES: Final = 256 * 1024
 _LOG_FILE: Final = re.compile(rb"[a-z]+ ([^\n\0]+)")
 
 
-async def find_crash(folder: Path, data: Path) -> tuple[Failure, str] | None:
+async def find_crash(directory: Path, data: Path) -> tuple[Failure, str] | None:
     """Return the failure if a signal has killed one of the server's processes since it started."""
     log = SmallFile("the log")
     with contextlib.suppress(ResourceProblem):
-        found = await log.read(str(folder / CRASH_MESSAGE), 1000, crash_in)
+        found = await log.read(str(directory / CRASH_MESSAGE), 1000, crash_in)
         return found or await log.read(str(data / "current_logfiles"), 4096, partial(_collected_crash, data))
     return None
 

@@ -42,8 +42,8 @@ class DiskCheck:
     async def _run(self) -> None:
         with contextlib.suppress(FacilityError, ResourceProblem):
             if self._server.running:
-                folder = self._server.settings.data_folder
-                end = await self._server.run(*shell_command(WRITE, folder), limit_ms=NO_LIMIT_MS)
+                directory = self._server.settings.data_folder
+                end = await self._server.run(*shell_command(WRITE, directory), limit_ms=NO_LIMIT_MS)
                 self._error = next((fault for fault in _FAULTS if fault in end.output), "")
 
     def stop(self) -> None:

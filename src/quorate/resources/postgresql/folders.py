@@ -15,9 +15,9 @@ from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Final, TypeVar
 
-from quorate.files.paths import flush_folder, locate_file, read_start, write_file
+from quorate.files.paths import fsync_directory, locate_file, read_start, write_file
 from quorate.model.base import LocalValue
-from quorate.resources.postgresql.configuration import SOCKET_FOLDER
+from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.programs import NoPrograms, find_programs
 from quorate.resources.postgresql.server import STANDBY_MARK, USUAL_SOCKETS
@@ -27,7 +27,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 T = TypeVar("T")
 
-RUN_FOLDER: Final = Path("/run/quorate/postgresql")
+RUN_DIRECTORY: Final = Path("/run/quorate/postgresql")
 """The root-owned parent of one directory per resource, which holds its configuration and socket directory."""
 INCOMPLETE: Final = ".incomplete"
 """The suffix that is appended to the data directory's name to form the marker's name."""
@@ -36,7 +36,7 @@ FULL_BYTES: Final = 1 << 20
 """A disk with less free space than this counts as full."""
 
 
-class DataFolder(LocalValue, kw_only=True):
+class DataDirectory(LocalValue, kw_only=True):
     """The state of the data directory."""
 
     version: str = ""
@@ -52,11 +52,11 @@ class DataFolder(LocalValue, kw_only=True):
         return bool(self.version) and self.is_complete and not self.has_diverged
 
 
-class Folders:
+class Directories:
     """Reads and modifies the directories of one resource, in a dedicated thread."""
 
     def __init__(self, resource_id: str, *, is_shared: bool = False) -> None:
-        self.run = RUN_FOLDER / resource_id
+        self.run = RUN_DIRECTORY / resource_id
         self.programs = Path("/nowhere")
         """The bindir for the data that `look` last found."""
         self.version = ""
@@ -65,25 +65,25 @@ class Folders:
         self._id = resource_id
         self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S, is_shared=is_shared)
 
-    def for_tasks(self) -> Folders:
+    def for_tasks(self) -> Directories:
         """Return a second instance with its own thread, so that background work never makes a health check fail."""
-        other = Folders(self._id, is_shared=True)
+        other = Directories(self._id, is_shared=True)
         other.run = self.run
         return other
 
-    async def look(self, settings: Settings) -> DataFolder:
+    async def look(self, settings: Settings) -> DataDirectory:
         """Return the state of the data directory.
 
         Raise CannotComeOnlineHere if no installed version can use the data.
         """
 
-        def work() -> DataFolder:
+        def work() -> DataDirectory:
             version, is_complete = data_version(settings), not _note(settings).exists()
             if (version, settings.program_folder) != self._found_for or not version:
                 self.programs, self._found_for = find_programs(settings, version), (version, settings.program_folder)
             self.version = version
             mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARK, "standby.signal"))
-            return DataFolder(
+            return DataDirectory(
                 version=version, is_complete=is_complete, has_diverged=is_complete and mark and not signal
             )
 
@@ -161,18 +161,18 @@ class Folders:
         """
 
         def work() -> tuple[str, ...]:
-            folder, has_note = Path(settings.data_folder), self._has_own_note(settings)
-            if not has_note and _entries(folder):
+            directory, has_note = Path(settings.data_folder), self._has_own_note(settings)
+            if not has_note and _entries(directory):
                 if not data_version(settings):
                     raise CannotComeOnlineHere(
-                        f"{folder} has files that are no database; set data_folder to an empty directory"
+                        f"{directory} has files that are no database; set data_folder to an empty directory"
                     )
                 if _note(settings).exists():
                     raise CannotComeOnlineHere(
-                        f"a previous resource did not finish its base backup in {folder}; if you have put a whole "
+                        f"a previous resource did not finish its base backup in {directory}; if you have put a whole "
                         f"database there since, rename the file {_note(settings)}; otherwise rename the directory"
                     )
-            own = {*(_read_note(settings)[1:] if has_note else ()), *_linked_folders(settings)}
+            own = {*(_read_note(settings)[1:] if has_note else ()), *_linked_directories(settings)}
             for place in (*filter(None, [settings.wal_folder]), *tablespaces):
                 if _entries(Path(place)) and os.path.realpath(place) not in own:
                     raise CannotComeOnlineHere(
@@ -192,9 +192,9 @@ class Folders:
 
         def work() -> None:
             with locate_file(str(_note(settings)), make_folders=True) as location:
-                write_file(location.folder, location.name, os.fsencode("\0".join((self._id, *others))))
-            for folder in filter(None, (settings.data_folder, settings.wal_folder)):
-                _make_folder_of(settings.user, Path(folder), 0o700)
+                write_file(location.directory, location.name, os.fsencode("\0".join((self._id, *others))))
+            for directory in filter(None, (settings.data_folder, settings.wal_folder)):
+                _make_folder_of(settings.user, Path(directory), 0o700)
 
         await self._run(work)
         return settings.data_folder, *others
@@ -204,8 +204,8 @@ class Folders:
 
         def work() -> None:
             with locate_file(str(_note(settings))) as location:
-                os.unlink(location.name, dir_fd=location.folder)
-                flush_folder(folder=location.folder)
+                os.unlink(location.name, dir_fd=location.directory)
+                fsync_directory(directory=location.directory)
 
         await self._run(work)
 
@@ -214,16 +214,16 @@ class Folders:
 
         def work() -> None:
             user = pwd.getpwnam(settings.user)
-            with locate_file(str(self.run / SOCKET_FOLDER), make_folders=True) as location:
+            with locate_file(str(self.run / SOCKET_DIRECTORY), make_folders=True) as location:
                 with contextlib.suppress(FileExistsError):
-                    os.mkdir(location.name, 0o755, dir_fd=location.folder)
-                os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
+                    os.mkdir(location.name, 0o755, dir_fd=location.directory)
+                os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
             with contextlib.suppress(OSError):  # most PostgreSQL packages create it, but not all
                 _make_folder_of(settings.user, Path(USUAL_SOCKETS), 0o755)
             for name, text in files.items():
                 with locate_file(str(self.run / name)) as location:
-                    write_file(location.folder, name, text.encode(), lasting=False)  # every start rewrites them
-                    os.chown(name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
+                    write_file(location.directory, name, text.encode(), lasting=False)  # every start rewrites them
+                    os.chown(name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
 
         await self._run(work)
 
@@ -256,24 +256,24 @@ def data_version(settings: Settings) -> str:
         return ""
 
 
-def _entries(folder: Path) -> list[Path]:
-    return list(folder.iterdir()) if folder.exists() else []
+def _entries(directory: Path) -> list[Path]:
+    return list(directory.iterdir()) if directory.exists() else []
 
 
-def _linked_folders(settings: Settings) -> list[str]:
+def _linked_directories(settings: Settings) -> list[str]:
     """Return the WAL and tablespace directories that the data use, unless another major version shares them."""
     data, own = Path(settings.data_folder), f"PG_{data_version(settings)}_"
     tablespaces = (one for one in _entries(data / "pg_tblspc") if all(p.name.startswith(own) for p in _entries(one)))
     return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]
 
 
-def _make_folder_of(user_name: str, folder: Path, mode: int) -> None:
-    if not folder.exists():
+def _make_folder_of(user_name: str, directory: Path, mode: int) -> None:
+    if not directory.exists():
         user = pwd.getpwnam(user_name)
-        with locate_file(str(folder), make_folders=True) as location:
-            os.mkdir(location.name, mode, dir_fd=location.folder)
-            os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
-            flush_folder(folder=location.folder)
+        with locate_file(str(directory), make_folders=True) as location:
+            os.mkdir(location.name, mode, dir_fd=location.directory)
+            os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
+            fsync_directory(directory=location.directory)
 
 
 def _read_note(settings: Settings) -> list[str]:

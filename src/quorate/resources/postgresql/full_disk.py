@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.server import Server
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
@@ -19,8 +19,8 @@ FULL_CHECKS: Final = 2
 class FullDisk:
     """Monitors the free disk space of one replica while it is the primary."""
 
-    def __init__(self, context: Context, folders: Folders, server: Server) -> None:
-        self._context, self._folders, self._server = context, folders, server
+    def __init__(self, context: Context, directories: Directories, server: Server) -> None:
+        self._context, self._directories, self._server = context, directories, server
         self._full_checks = 0
         self._step: Literal["works", "has_failed", "has_refused", "stays"] = "works"
         """What the primary has done since the disk became full."""
@@ -58,7 +58,7 @@ class FullDisk:
             self._step = "stays"
 
     async def _is_full(self) -> bool:
-        if await self._folders.is_full(self._server.settings):
+        if await self._directories.is_full(self._server.settings):
             return True
         if self._full_checks >= FULL_CHECKS:
             self._context.clear_failure()
@@ -67,5 +67,7 @@ class FullDisk:
 
     @property
     def _words(self) -> str:
-        folder = self._server.settings.data_folder
-        return f"the disk with {folder} is full, so clients cannot write; delete other files there, or enlarge the disk"
+        directory = self._server.settings.data_folder
+        return (
+            f"the disk with {directory} is full, so clients cannot write; delete other files there, or enlarge the disk"
+        )

@@ -80,8 +80,8 @@ class HistoryArchive:
 
     async def _offer(self, timeline: int, history: str, *, is_marked: bool) -> None:
         if not is_marked:
-            folder, text = self._server.settings.data_folder, earlier_history(history, timeline)
-            end = await self._server.run(*shell_command(OFFER, folder, file_name(timeline), text))
+            directory, text = self._server.settings.data_folder, earlier_history(history, timeline)
+            end = await self._server.run(*shell_command(OFFER, directory, file_name(timeline), text))
             if end.exit_code != 0:
                 raise ResourceFailed(f"{file_name(timeline)} cannot be prepared for the archive: {end.text}")
             await self._server.query(statements.RELOAD)  # otherwise the archiver sleeps for up to a minute
@@ -89,8 +89,8 @@ class HistoryArchive:
     async def _take_back(self, timeline: int, archived: int) -> None:
         """Withdraw a file from the queue. Otherwise the archiver would retry it forever, and archive nothing else."""
         assert self._missing is not None
-        name, folder = file_name(timeline), self._server.settings.data_folder
-        await self._server.run("/bin/rm", "-f", f"{folder}/pg_wal/archive_status/{name}.ready")
+        name, directory = file_name(timeline), self._server.settings.data_folder
+        await self._server.run("/bin/rm", "-f", f"{directory}/pg_wal/archive_status/{name}.ready")
         await self._server.query(statements.RELOAD)
         del self._offered_at[timeline]
         self._refused_at[timeline] = archived

@@ -7,7 +7,7 @@ from typing import Final
 import msgspec
 
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import DATA_FOLDER
+from quorate.model.resources.database_jobs import DATA_DIRECTORY
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
@@ -35,7 +35,7 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.ROOT_OPENS,
-            default=DATA_FOLDER,
+            default=DATA_DIRECTORY,
             words="directory with the data, on a disk of each node; existing data of PostgreSQL 15 to 18 are used; "
             "a change moves no data, so take the group offline and move them on every node",
         ),

@@ -7,7 +7,7 @@ from typing import Final
 from quorate.resources.existing_data import nothing_to_take_over
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.copies import EMPTY
-from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.server import Server
 from quorate.runtime.shell_scripts import shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
@@ -16,7 +16,7 @@ SEGMENT_MIB: Final = "4"
 """The WAL segment size. A promotion copies the newest segment, which takes 0.1 s at the default 16 MiB."""
 
 
-async def create_database(context: Context, folders: Folders, server: Server) -> None:
+async def create_database(context: Context, folders: Directories, server: Server) -> None:
     """Run initdb in a data directory that has no database. Raise CannotComeOnlineHere or ResourceFailed."""
     settings = server.settings
     if settings.take_over and not await folders.has_database(settings):

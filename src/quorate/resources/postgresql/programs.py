@@ -10,7 +10,7 @@ from quorate.resources.postgresql.manifest import Settings
 
 VERSIONS: Final = ("15", "16", "17", "18")
 """The major versions whose WAL and control file the type can read, oldest first."""
-FOLDERS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/local/pgsql/bin", "usr/bin")
+BINDIR_PATTERNS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/local/pgsql/bin", "usr/bin")
 """The bindirs of Debian and Ubuntu, PGDG's RHEL packages, a source build, and RHEL itself."""
 
 
@@ -23,8 +23,8 @@ def find_programs(settings: Settings, data_version: str, root: Path = Path("/"))
 
     The data determine the version, so installing a newer one changes nothing. Raises NoPrograms.
     """
-    folders = [Path(settings.program_folder)] if settings.program_folder else _usual_folders(root)
-    installed = {_version_in(folder): folder for folder in reversed(folders)}
+    directories = [Path(settings.program_folder)] if settings.program_folder else _usual_directories(root)
+    installed = {_version_in(directory): directory for directory in reversed(directories)}
     wanted = (data_version,) if data_version else reversed(VERSIONS)
     for version in wanted:
         if version in VERSIONS and version in installed:
@@ -40,15 +40,15 @@ def find_programs(settings: Settings, data_version: str, root: Path = Path("/"))
     )
 
 
-def _usual_folders(root: Path) -> list[Path]:
-    return [folder for pattern in FOLDERS for folder in sorted(root.glob(pattern))]
+def _usual_directories(root: Path) -> list[Path]:
+    return [directory for pattern in BINDIR_PATTERNS for directory in sorted(root.glob(pattern))]
 
 
-def _version_in(folder: Path) -> str:
+def _version_in(directory: Path) -> str:
     """Return the major version of the server in a directory, or "". Nothing is executed, because this runs as root."""
-    small = folder / "pg_controldata"
+    small = directory / "pg_controldata"
     try:
-        if not ((folder / "postgres").exists() and small.is_file()):
+        if not ((directory / "postgres").exists() and small.is_file()):
             return ""
         with small.open("rb") as file:
             found = re.search(rb"pg_controldata \(PostgreSQL\) (\d+)", file.read(1 << 22))

@@ -29,7 +29,7 @@ from quorate.resources.postgresql.changes import Changes
 from quorate.resources.postgresql.copies import Copies
 from quorate.resources.postgresql.crash import find_crash
 from quorate.resources.postgresql.disk_check import DiskCheck
-from quorate.resources.postgresql.folders import Folders, data_version
+from quorate.resources.postgresql.folders import Directories, data_version
 from quorate.resources.postgresql.full_disk import FullDisk
 from quorate.resources.postgresql.history import HistoryArchive, file_name
 from quorate.resources.postgresql.lag import Stall
@@ -93,20 +93,25 @@ class Postgresql(ReplicatedType):
     @override
     async def open(self) -> None:
         """Prepare this instance. Nothing runs yet."""
-        self._folders = Folders(self.context.resource_id)
-        settings, folders = self.read_settings(Settings), self._folders
+        self._directories = Directories(self.context.resource_id)
+        settings, directories = self.read_settings(Settings), self._directories
         self._server = Server(
-            self.context, settings, folders.run, self._on_end, lambda: folders.programs, lambda: folders.version
+            self.context,
+            settings,
+            directories.run,
+            self._on_end,
+            lambda: directories.programs,
+            lambda: directories.version,
         )
         self._logins = Logins(self.context, self._server)
-        self._setting = LoadedSetting(self.context, self._folders, self._server, self._logins)
+        self._setting = LoadedSetting(self.context, self._directories, self._server, self._logins)
         self._members = Members(self.context, self._server, self._setting)
         self._log = ServerLog(self._server)
-        self._backups = Backups(self.context, self._folders, self._server, lambda: self.read_settings(Settings))
-        self._copies = Copies(self.context, self._folders, self._server, self._logins)
-        self._disk = FullDisk(self.context, self._folders, self._server)
+        self._backups = Backups(self.context, self._directories, self._server, lambda: self.read_settings(Settings))
+        self._copies = Copies(self.context, self._directories, self._server, self._logins)
+        self._disk = FullDisk(self.context, self._directories, self._server)
         self._disk_check = DiskCheck(self.context, self._server)
-        self._changes = Changes(self._folders, self._server, self._setting, lambda: self.own_file)
+        self._changes = Changes(self._directories, self._server, self._setting, lambda: self.own_file)
         self._slots = Slots(self.context, self._server)
         self._stall = Stall(running_time_s())
         self._slot_problem, self._slots_due_s = "", 0.0
@@ -130,7 +135,7 @@ class Postgresql(ReplicatedType):
     async def close(self) -> None:
         """Remove the configuration and the keys. Keep the data, because they could not be recovered."""
         await self._backups.stop_all()
-        await self._folders.remove()
+        await self._directories.remove()
 
     @override
     async def control(self, verb: str, body: Json) -> Json:
@@ -142,7 +147,7 @@ class Postgresql(ReplicatedType):
     @override
     async def has_data(self) -> bool:
         """Return True if the data directory holds a database of any version."""
-        return await self._folders.has_database(self.read_settings(Settings))
+        return await self._directories.has_database(self.read_settings(Settings))
 
     @override
     async def create(self) -> None:
@@ -150,10 +155,10 @@ class Postgresql(ReplicatedType):
         await self.terminate()
         settings = await self._renew_settings()
         await self._server.require_unused(settings)
-        if (await self._folders.look(settings)).has_diverged:  # the administrator has chosen these data
+        if (await self._directories.look(settings)).has_diverged:  # the administrator has chosen these data
             await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARK}")
-        if not (await self._folders.look(settings)).usable:
-            await create_database(self.context, self._folders, self._server)
+        if not (await self._directories.look(settings)).usable:
+            await create_database(self.context, self._directories, self._server)
             return
         if (await self._server.control_data()).was_standby:
             await self._setting.write()
@@ -171,8 +176,8 @@ class Postgresql(ReplicatedType):
         self._disk.end_leaving()
         await self.offline()
         settings = self._server.settings = self.read_settings(Settings)
-        for folder in {settings.data_folder, adoption.folder}:
-            await self._server.require_unused(settings, folder)
+        for directory in {settings.data_folder, adoption.folder}:
+            await self._server.require_unused(settings, directory)
         used = await self._backups.other_data.put_in_place(settings, adoption)
         await self._renew_settings()
         await self.seal()
@@ -217,7 +222,7 @@ class Postgresql(ReplicatedType):
             # The copied files become consistent only by replaying the primary's WAL.
             self._copies.progress = "replaying the WAL of the primary"
             await wait_with_progress(self.context, self._copies.progress, self._become_whole(primary))
-        await self._folders.end_copy(settings)
+        await self._directories.end_copy(settings)
         self._stands_by, self._is_sealed, self._sealed_at = True, False, None
         self._begin_to_follow(primary)
 
@@ -267,7 +272,7 @@ class Postgresql(ReplicatedType):
 
     async def _start_standby(self) -> None:
         """Start the server as a standby without a primary."""
-        await self._folders.require_usable(await self._renew_settings())
+        await self._directories.require_usable(await self._renew_settings())
         await self._server.require_unused(self._server.settings)  # after `pg_ctl restart`, it reads the same files
         await self._setting.write(readers=True)
         await self._server.start(standby=True)
@@ -315,7 +320,7 @@ class Postgresql(ReplicatedType):
             else:
                 self._is_sealed, self._sealed_at = True, None
                 return
-        self._misses_data = not (await self._folders.look(self._server.settings)).usable
+        self._misses_data = not (await self._directories.look(self._server.settings)).usable
         if not self._misses_data:
             await self._server.require_unused(self._server.settings)
             # A stopped server receives no WAL. Start it only if its position cannot be read otherwise.
@@ -327,7 +332,7 @@ class Postgresql(ReplicatedType):
     async def fits(self) -> bool:
         """Return False if the data are incomplete, or if the standby cannot catch up from its primary."""
         if not self._server.running:
-            return (await self._folders.look(self._server.settings)).usable
+            return (await self._directories.look(self._server.settings)).usable
         is_current = self._streams and self._logins.is_final(self._setting.current.login)
         if self._fits and self._followed is not None and not is_current:
             await self._follow()  # the primary may have removed needed WAL, or the keys were rotated
@@ -368,13 +373,13 @@ class Postgresql(ReplicatedType):
             except ResourceProblem as problem:
                 self._start_problem = f"the standby cannot be started again: {problem}"
             return None
-        if self._sealed_at is None and (await self._folders.look(self._server.settings)).usable:
+        if self._sealed_at is None and (await self._directories.look(self._server.settings)).usable:
             return await self._stopped_position()
         return self._sealed_at
 
     async def _reason_to_stop(self) -> str:
         """Return why the running standby must restart, or "". Also apply changed properties to it."""
-        found = await self._folders.look(self._server.settings)
+        found = await self._directories.look(self._server.settings)
         if not found.usable:  # PostgreSQL itself notices missing data only after a minute
             return "somebody has promoted it" if found.has_diverged else "its data are missing"
         wanted, primary = self.read_settings(Settings), self._followed
@@ -445,7 +450,7 @@ class Postgresql(ReplicatedType):
 
         Return the generation of its data.
         """
-        await self._folders.require_usable(await self._renew_settings())
+        await self._directories.require_usable(await self._renew_settings())
         await self._server.require_unused(self._server.settings)
         control = await self._server.control_data()
         if control.position is not None and control.position.order < promotion.reached:
@@ -578,7 +583,7 @@ class Postgresql(ReplicatedType):
         accepts = (
             self._server.running and not self._disk_check.fault() and await self._server.accepts_clients(QUICK_LIMIT_S)
         )
-        return accepts and (await self._folders.look(self._server.settings)).usable and not await self._disk.check()
+        return accepts and (await self._directories.look(self._server.settings)).usable and not await self._disk.check()
 
     @override
     async def is_alive(self) -> bool:
@@ -589,13 +594,13 @@ class Postgresql(ReplicatedType):
         try:
             await self._check_server()
         except ResourceFailed:
-            if crash := await find_crash(self._folders.run, Path(self._server.settings.data_folder)):
+            if crash := await find_crash(self._directories.run, Path(self._server.settings.data_folder)):
                 self.context.report_failure(*crash)  # the server is about to exit
             raise
         return True
 
     async def _check_server(self) -> None:
-        if not (await self._folders.look(self._server.settings)).usable:
+        if not (await self._directories.look(self._server.settings)).usable:
             raise ResourceFailed(f"the data in {self._server.settings.data_folder} are missing")
         if not await self._server.accepts_clients(THOROUGH_LIMIT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
@@ -610,7 +615,7 @@ class Postgresql(ReplicatedType):
             self._disk.react(has_successor=bool(counted))
 
     async def _report_end(self) -> None:
-        kind, why = await find_crash(self._folders.run, Path(self._server.settings.data_folder)) or ("general", "")
+        kind, why = await find_crash(self._directories.run, Path(self._server.settings.data_folder)) or ("general", "")
         if self._is_primary:
             self.context.report_failure(kind, why or "PostgreSQL has exited; its messages are in the cluster log")
 

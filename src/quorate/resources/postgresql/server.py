@@ -18,7 +18,7 @@ from typing import Final, Literal
 
 from quorate.resources.existing_data import require_no_server
 from quorate.resources.long_steps import wait_with_progress, within
-from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, fixed_values, local_connection
+from quorate.resources.postgresql.configuration import MAIN, SOCKET_DIRECTORY, fixed_values, local_connection
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
@@ -50,7 +50,7 @@ USUAL_SOCKETS: Final = "/run/postgresql"
 LOCK_VERSION: Final = read_script(__file__, "lock-version")
 REMOVE_OLD_LOCK: Final = read_script(__file__, "remove-old-lock")
 START: Final = read_script(
-    __file__, "start", USUAL_SOCKETS=USUAL_SOCKETS, SOCKET_FOLDER=SOCKET_FOLDER, STANDBY_MARK=STANDBY_MARK
+    __file__, "start", USUAL_SOCKETS=USUAL_SOCKETS, SOCKET_FOLDER=SOCKET_DIRECTORY, STANDBY_MARK=STANDBY_MARK
 )
 STOP: Final = read_script(__file__, "stop")
 END_SILENT_CLIENTS: Final = read_script(__file__, "end-silent-clients")
@@ -70,9 +70,9 @@ DROPPED: Final = (
     "will regularly poll the pg_wal",
 )
 """Server messages that are not logged. They only echo the resource's own actions, several times a second."""
-START_MESSAGES: Final = f"{SOCKET_FOLDER}/start.log"
+START_MESSAGES: Final = f"{SOCKET_DIRECTORY}/start.log"
 """The file that gets a copy of the server's messages until it is ready."""
-CRASH_MESSAGE: Final = f"{SOCKET_FOLDER}/crash.log"
+CRASH_MESSAGE: Final = f"{SOCKET_DIRECTORY}/crash.log"
 """The file that gets the first message, since the start, about a process killed by a signal."""
 _CRASH: Final = r"/LOG: .*\(PID [0-9]+\) was terminated by signal/"
 OOM_SCORE_ADJ: Final = -900
@@ -95,12 +95,12 @@ class Server:
         self,
         context: Context,
         settings: Settings,
-        folder: Path,
+        directory: Path,
         on_end: Callable[[], None],
         programs: Callable[[], Path],
         version: Callable[[], str],
     ) -> None:
-        """`folder` holds the configuration files and the socket directory.
+        """`directory` holds the configuration files and the socket directory.
 
         `programs` returns the bindir for the data, and `version` their major version.
         """
@@ -113,7 +113,7 @@ class Server:
         """What happened first after the last start: the server responded, or it exited."""
         self._limits: Mapping[str, int] = {}
         self._context = context
-        self._folder = folder
+        self._directory = directory
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
         self._killed: asyncio.Task[None] | None = None
@@ -152,13 +152,13 @@ class Server:
         await self.join_authorities()
         await self.kill()
         settings = self.settings
-        server = (self.program, "-D", settings.data_folder, "-c", f"config_file={self._folder / MAIN}")
-        copy = f"0,/ready to accept/w {self._folder / START_MESSAGES}"
-        copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._folder / CRASH_MESSAGE}\n}}"
+        server = (self.program, "-D", settings.data_folder, "-c", f"config_file={self._directory / MAIN}")
+        copy = f"0,/ready to accept/w {self._directory / START_MESSAGES}"
+        copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_MESSAGE}\n}}"
         filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
-        arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters, str(settings.port))
+        arguments = (settings.data_folder, str(self._directory), "yes" if standby else "", *filters, str(settings.port))
         own = fixed_values(settings, copies_slots=self.copies_slots)
-        values = {**own, **server_values(settings, str(self._folder)), **self.raised_limits}
+        values = {**own, **server_values(settings, str(self._directory)), **self.raised_limits}
         fixed = (f"--{name}={value}" for name, value in values.items())
         words = shell_command(START, *arguments, *server, *fixed)
         self._ended.clear()
@@ -175,10 +175,10 @@ class Server:
         if end.output.strip():
             self._context.log(end.text)
 
-    async def require_unused(self, settings: Settings, folder: str = "") -> None:
-        """Raise CannotComeOnlineHere if any server uses the data directory, or `folder`. This one must be stopped."""
+    async def require_unused(self, settings: Settings, directory: str = "") -> None:
+        """Raise CannotComeOnlineHere if any server uses the data directory, or `directory`. This one must be stopped."""
         await self._require_killed()
-        await require_no_server(ServerKey("postgresql", folder or settings.data_folder, settings.user))
+        await require_no_server(ServerKey("postgresql", directory or settings.data_folder, settings.user))
 
     async def remove_old_lock(self) -> None:
         """Remove the stale lock file of a crashed server. Raise CannotComeOnlineHere if a server is running.
@@ -186,11 +186,11 @@ class Server:
         A server changes into its directory before it writes the file. So a search after reading the file finds its
         owner.
         """
-        folder = self.settings.data_folder
-        lock = await self.run(*shell_command(LOCK_VERSION, folder))
+        directory = self.settings.data_folder
+        lock = await self.run(*shell_command(LOCK_VERSION, directory))
         await self.require_unused(self.settings)
         if lock.exit_code == 0:
-            await self.run(*shell_command(REMOVE_OLD_LOCK, folder, lock.output.strip()))
+            await self.run(*shell_command(REMOVE_OLD_LOCK, directory, lock.output.strip()))
 
     async def listening_fault(self) -> str:
         """Report an address on which the server does not listen, or return "".
@@ -203,7 +203,7 @@ class Server:
     async def join_authorities(self) -> None:
         """Merge the administrator's client CAs, if any, with the resource's. Raise ResourceFailed."""
         if given := files_of_administrator(self.settings).get("ssl_ca_file"):
-            files = (str(self._folder / AUTHORITIES), given, str(self._folder / ALL_AUTHORITIES))
+            files = (str(self._directory / AUTHORITIES), given, str(self._directory / ALL_AUTHORITIES))
             end = await self.run(*shell_command(JOIN_AUTHORITIES, self.settings.data_folder, *files))
             if end.exit_code != 0:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {end.text}")
@@ -211,7 +211,7 @@ class Server:
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
         needed = (await self.control_data()).limits
-        words = (self.program, self.settings.data_folder, str(self._folder / MAIN), *LIMITS)
+        words = (self.program, self.settings.data_folder, str(self._directory / MAIN), *LIMITS)
         end = await self.run(*shell_command(READ_SETTINGS, *words))
         if end.exit_code != 0:
             return needed, {}  # the configuration is invalid, and the start will report why
@@ -246,13 +246,13 @@ class Server:
 
     async def why_not_started(self) -> str:
         """Return the error with which the server exited during startup, or a pointer to the cluster log."""
-        end = await self.run("/usr/bin/tail", "--lines", "100", str(self._folder / START_MESSAGES))
+        end = await self.run("/usr/bin/tail", "--lines", "100", str(self._directory / START_MESSAGES))
         await self.kill()
         return self._start_fault or _reason_in(end.output) or "its messages are in the cluster log"
 
     async def misses_log(self) -> bool:
         """Return True if a starting standby keeps requesting WAL that its primary has removed."""
-        end = await self.run("/usr/bin/tail", "--lines", "40", str(self._folder / START_MESSAGES))
+        end = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_MESSAGES))
         return end.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
 
     async def query(self, *statements: str, kind: str = "", limit_s: float = QUERY_LIMIT_S) -> list[Row]:
@@ -276,13 +276,13 @@ class Server:
 
     @property
     def _socket(self) -> str:
-        return f"{self._folder}/{SOCKET_FOLDER}/.s.PGSQL.{self.settings.port}"
+        return f"{self._directory}/{SOCKET_DIRECTORY}/.s.PGSQL.{self.settings.port}"
 
     async def session(self, kind: str = "") -> Session:
         """Return the persistent connection of this kind. Raise QueryFailed."""
         session = self._sessions.get(kind)
         if session is None or not session.is_open:
-            source = f"{local_connection(self.settings, str(self._folder))} {kind}"
+            source = f"{local_connection(self.settings, str(self._directory))} {kind}"
             session = self._sessions[kind] = await self._open_session(source)
             self.start_result = "answered"
             if not kind:

@@ -22,7 +22,7 @@ from quorate.resources.postgresql.configuration import (
     replication_values,
     user_names_file,
 )
-from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused
@@ -51,12 +51,12 @@ REMOVE_SETTING: Final = read_script(__file__, "remove-setting")
 class LoadedSetting:
     """Tracks the replication configuration that the server uses, and writes its files."""
 
-    def __init__(self, context: Context, folders: Folders, server: Server, logins: Logins) -> None:
+    def __init__(self, context: Context, directories: Directories, server: Server, logins: Logins) -> None:
         self.current = ReplicationSetting()
         self.was_overridden = False
         """True if `check` has found that the running server used a different configuration."""
         self._context = context
-        self._folders = folders
+        self._directories = directories
         self._server = server
         self._logins = logins
         self._loaded_logins: object = None
@@ -94,7 +94,10 @@ class LoadedSetting:
     async def _write_properties(self) -> None:
         settings = self._server.settings
         main = main_file(
-            settings, str(self._folders.run), await self._folders.log_disk_bytes(settings), self._folders.version
+            settings,
+            str(self._directories.run),
+            await self._directories.log_disk_bytes(settings),
+            self._directories.version,
         )
         await self._write_changes({MAIN: main, USER_NAMES: user_names_file(settings)})
 
@@ -132,7 +135,7 @@ class LoadedSetting:
                 await self._server.run(*shell_command(REMOVE_SETTING, self._server.settings.data_folder, name))
 
     def _values(self) -> tuple[str, ...]:
-        return replication_values(self.current, self._server.settings, str(self._folders.run), self._context.node)
+        return replication_values(self.current, self._server.settings, str(self._directories.run), self._context.node)
 
     async def write_credentials(self) -> None:
         """Write the current credentials for the next login to the primary. A sealed replica still gets none."""
@@ -153,7 +156,7 @@ class LoadedSetting:
             self._loaded_logins = wanted
 
     async def _logins_in_files(self) -> object:
-        changed_ns = await self._folders.authorities_changed_ns(self._server.settings)
+        changed_ns = await self._directories.authorities_changed_ns(self._server.settings)
         return self._logins.credentials, self._logins.demanded, changed_ns
 
     async def hold_back(self, *statements: str, closes: bool = False) -> int:
@@ -189,7 +192,7 @@ class LoadedSetting:
             raise
 
     async def _write_changes(self, more: Mapping[str, str] | None = None) -> None:
-        settings, folder = self._server.settings, str(self._folders.run)
+        settings, directory = self._server.settings, str(self._directories.run)
         own, login = self._logins.credentials, self._logins.accepted if self.current.primary else None
         files = {
             # A sealed replica cannot log in, even if it has not read the file REPLICATION yet.
@@ -197,12 +200,12 @@ class LoadedSetting:
             PASSWORD: password_file(login.password) if login and login.password else "",
             AUTHORITIES: own.authorities + own.revocation_lists,
             CERTIFICATE: own.certificate + own.key,
-            REPLICATION: replication_file(self.current, settings, folder, self._context.node),
+            REPLICATION: replication_file(self.current, settings, directory, self._context.node),
             ACCESS: access_file(settings, self._logins.demanded, admits_clients=self.current.admits_clients),
             **(more or {}),
         }
         changed = {name: text for name, text in files.items() if self._written.get(name) != text}
         if changed:
             self._written = {}  # unknown until all are written
-            await self._folders.write(settings, changed)
+            await self._directories.write(settings, changed)
             self._written = files

@@ -61,16 +61,16 @@ def files_of_administrator(settings: Settings) -> dict[str, str]:
     return files
 
 
-def server_values(settings: Settings, folder: str) -> dict[str, str]:
+def server_values(settings: Settings, directory: str) -> dict[str, str]:
     """Return the TLS settings. They are on the server's command line, so ALTER SYSTEM cannot override them."""
-    own, given = f"{folder}/{CERTIFICATE}", files_of_administrator(settings)
-    authorities = f"{folder}/{ALL_AUTHORITIES if 'ssl_ca_file' in given else AUTHORITIES}"
+    own, given = f"{directory}/{CERTIFICATE}", files_of_administrator(settings)
+    authorities = f"{directory}/{ALL_AUTHORITIES if 'ssl_ca_file' in given else AUTHORITIES}"
     return {"ssl": "on", "ssl_cert_file": own, "ssl_key_file": own, **given, "ssl_ca_file": authorities}
 
 
-def client_values(login: Login, folder: str, certificate: str) -> dict[str, str]:
+def client_values(login: Login, directory: str, certificate: str) -> dict[str, str]:
     """Return the libpq parameters for a login. They name every file, or libpq would use those in the home directory."""
-    own, authorities, nothing = f"{folder}/{certificate}", f"{folder}/{AUTHORITIES}", f"{folder}/none"
+    own, authorities, nothing = f"{directory}/{certificate}", f"{directory}/{AUTHORITIES}", f"{directory}/none"
     values = {"gssencmode": "disable", "sslcert": own, "sslkey": own, "sslrootcert": nothing, "sslcrl": authorities}
     match login.proof:
         case "certificate":

@@ -110,7 +110,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
     async def run(*words: str, **variables: str) -> tuple[bool, str]:
         as_user = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups", *words)
         program = ChildProgram(
-            as_user, limit_s=LIMIT_S, errors="in output", environment=environment | variables, folder="/"
+            as_user, limit_s=LIMIT_S, errors="in output", environment=environment | variables, directory="/"
         )
         end = await program.run()
         return end.status == 0, end.output.decode(errors="replace")

@@ -20,7 +20,7 @@ from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.authority import Credentials
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
-RUN_FOLDER: Final = Path("/run/quorate/redis")
+RUN_DIRECTORY: Final = Path("/run/quorate/redis")
 """The parent of one directory per resource. Root owns it, so the server's user cannot plant a symlink there."""
 DISK_LIMIT_S: Final = 5.0
 
@@ -64,13 +64,13 @@ class KeyFiles:
     """The certificate and key files of one server. Only its user can read them."""
 
     def __init__(self, resource_id: str) -> None:
-        self._folder = RUN_FOLDER / resource_id
-        self._disk = DiskWork(f"the disk of {RUN_FOLDER}", DISK_LIMIT_S)
+        self._directory = RUN_DIRECTORY / resource_id
+        self._disk = DiskWork(f"the disk of {RUN_DIRECTORY}", DISK_LIMIT_S)
         self._may_exist = True
-        self.authorities: Final = f"{self._folder}/authorities.pem"
-        self.own: Final = f"{self._folder}/replica.pem"
+        self.authorities: Final = f"{self._directory}/authorities.pem"
+        self.own: Final = f"{self._directory}/replica.pem"
         """The certificate and its key. They share one file, so that they always match."""
-        self.password: Final = f"{self._folder}/password"
+        self.password: Final = f"{self._directory}/password"
         """The password of the cluster's user, for an administrator of the node."""
 
     async def write(self, user: str, credentials: Credentials, password: str) -> None:
@@ -85,8 +85,10 @@ class KeyFiles:
             owner = pwd.getpwnam(user)
             for path, text in texts.items():
                 with locate_file(path, make_folders=True) as location:
-                    write_file(location.folder, location.name, text.encode(), lasting=False)
-                    os.chown(location.name, owner.pw_uid, owner.pw_gid, dir_fd=location.folder, follow_symlinks=False)
+                    write_file(location.directory, location.name, text.encode(), lasting=False)
+                    os.chown(
+                        location.name, owner.pw_uid, owner.pw_gid, dir_fd=location.directory, follow_symlinks=False
+                    )
 
         self._may_exist = True
         await self._run(work)
@@ -94,7 +96,7 @@ class KeyFiles:
     async def remove(self) -> None:
         """Remove all files. Raise ResourceFailed."""
         if self._may_exist:
-            await self._run(lambda: shutil.rmtree(self._folder, ignore_errors=True))
+            await self._run(lambda: shutil.rmtree(self._directory, ignore_errors=True))
             self._may_exist = False
 
     async def _run(self, work: Callable[[], None]) -> None:

@@ -132,8 +132,8 @@ class Redis(ReplicatedType):
         if self._is_primary or not self._server.running or (primary is not None and await self._is_outdated()):
             await self.offline()
             if not await self._server.has_data():
-                folder = self._server.settings.data_folder
-                raise CannotComeOnlineHere(f"there is no replica of the database in {folder}")
+                directory = self._server.settings.data_folder
+                raise CannotComeOnlineHere(f"there is no replica of the database in {directory}")
             await self._start()
         await self._follow(primary)
 

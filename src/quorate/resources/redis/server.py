@@ -95,12 +95,12 @@ class Server:
         """Return True if the data directory has an append-only file."""
         return await self._has_any(self.settings.data_folder, "appendonlydir")
 
-    async def has_any_data(self, folder: str) -> bool:
+    async def has_any_data(self, directory: str) -> bool:
         """Return True if a directory has Redis data, even in a form that this type cannot use."""
-        return await self._has_any(folder, "appendonlydir", "dump.rdb")
+        return await self._has_any(directory, "appendonlydir", "dump.rdb")
 
-    async def _has_any(self, folder: str, *names: str) -> bool:
-        end = await self._call(shell_command(HAS_ANY, folder, *names))
+    async def _has_any(self, directory: str, *names: str) -> bool:
+        end = await self._call(shell_command(HAS_ANY, directory, *names))
         if not self._runs:
             await self.kill()
         return end.exit_code == 0
@@ -156,9 +156,9 @@ class Server:
                 + install_step("redis-server")
             )
         if end.exit_code == FOREIGN_FILES:
-            folder = self.settings.data_folder
+            directory = self.settings.data_folder
             raise CannotComeOnlineHere(
-                f"{folder} has files, but no append-only file of Redis; to use a dump.rdb, start its previous server, "
+                f"{directory} has files, but no append-only file of Redis; to use a dump.rdb, start its previous server, "
                 "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty directory"
             )
         if end.exit_code not in {0, NOT_SECURED}:

@@ -128,11 +128,11 @@ class KernelDevice(Device):
     async def write_note(self, note: Note) -> None:
         def write() -> None:
             make_folder(self._note.parent)
-            folder = os.open(self._note.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+            directory = os.open(self._note.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
-                write_file(folder, self._note.name, b"" if isinstance(note, str) else encode(_Noted(note=note)))
+                write_file(directory, self._note.name, b"" if isinstance(note, str) else encode(_Noted(note=note)))
             finally:
-                os.close(folder)
+                os.close(directory)
 
         if note == "failed" and self._is_own():  # the system disk may have failed, too
             (self._marks / FAILED).touch()

@@ -122,18 +122,18 @@ class FileSystem(ResourceType):
         settings = self.read_settings(Settings)
         fault = _mount_point_fault(Path(settings.mount_point))
         words = f"{settings.mount_point} can be the mount point"
-        folder = NodeCheck(
+        directory = NodeCheck(
             code="mount_point_usable", words=words, passed=not fault, reason=fault, property="mount_point"
         )
         if is_network_source(settings.device) or is_replicated_device(settings.device):
-            return (folder,)
+            return (directory,)
         try:
             await self.context.mounts.find(settings.device)
             fault = ""
         except DeviceMissing as problem:
             fault = str(problem)
         words = f"the disk {settings.device} exists"
-        return NodeCheck(code="disk_exists", words=words, passed=not fault, reason=fault, property="device"), folder
+        return NodeCheck(code="disk_exists", words=words, passed=not fault, reason=fault, property="device"), directory
 
     @override
     async def online(self) -> None:
@@ -218,16 +218,16 @@ class FileSystem(ResourceType):
         return problem or await self.context.reservations.fault(self._device)
 
 
-def _mount_point_fault(folder: Path) -> str:
+def _mount_point_fault(directory: Path) -> str:
     """Return why a directory is unsuitable as a mount point, or "". A missing one is created before the mount."""
-    if folder == Path("/"):
+    if directory == Path("/"):
         return "it is the root directory of the node; choose a directory such as /srv/data"
-    if is_in_fstab(str(folder)):
+    if is_in_fstab(str(directory)):
         return "it is in /etc/fstab, so two nodes could mount it at once and destroy the data; remove that line"
     try:
-        with locate_file(str(folder)) as location:
-            folder = Path(location.path)
-        if folder.is_mount() or not any(folder.iterdir()):
+        with locate_file(str(directory)) as location:
+            directory = Path(location.path)
+        if directory.is_mount() or not any(directory.iterdir()):
             return ""
     except (UnsafePath, FileNotFoundError):  # the general path check reports a symlink
         return ""

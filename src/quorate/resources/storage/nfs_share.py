@@ -20,7 +20,7 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import number_property, port_property
-from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder
+from quorate.resources.storage.shared_folder import ADDRESS, DIRECTORY, READ_ONLY, FileShare
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
@@ -39,7 +39,7 @@ MANIFEST: Final = Manifest(
     watches_itself=True,
     timeouts=Timeouts(is_alive_poll_interval_ms=10_000),
     properties=(
-        FOLDER,
+        DIRECTORY,
         PropertyDefinition(
             name="clients",
             kind=PropertyKind.STRINGS,
@@ -90,7 +90,7 @@ class Settings(msgspec.Struct, frozen=True):
     port: int
 
 
-class NfsShare(SharedFolder):
+class NfsShare(FileShare):
     """A resource that consists of one NFS server with one export."""
 
     manifest: ClassVar[Manifest] = MANIFEST

@@ -16,7 +16,7 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import port_property
-from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder
+from quorate.resources.storage.shared_folder import ADDRESS, DIRECTORY, READ_ONLY, FileShare
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere
@@ -38,7 +38,7 @@ MANIFEST: Final = Manifest(
     timeouts=Timeouts(is_alive_poll_interval_ms=10_000),
     one_of=(("users", "guests"),),
     properties=(
-        FOLDER,
+        DIRECTORY,
         PropertyDefinition(
             name="share_name",
             reference_alias="ShareName",
@@ -95,7 +95,7 @@ class Settings(msgspec.Struct, frozen=True):
     port: int
 
 
-class SambaShare(SharedFolder):
+class SambaShare(FileShare):
     """A resource that consists of one SMB server with one share."""
 
     manifest: ClassVar[Manifest] = MANIFEST
@@ -132,9 +132,9 @@ class SambaShare(SharedFolder):
             "map to guest = bad user" if settings.guests else "restrict anonymous = 2",
             f"private dir = {state}",
             f"state directory = {state}",
-            f"passdb backend = tdbsam:{self._run_folder}/users.tdb",
-            *(f"{kind} = {self._run_folder}" for kind in ("lock directory", "cache directory", "pid directory")),
-            f"ncalrpc dir = {self._run_folder}/rpc",
+            f"passdb backend = tdbsam:{self._run_directory}/users.tdb",
+            *(f"{kind} = {self._run_directory}" for kind in ("lock directory", "cache directory", "pid directory")),
+            f"ncalrpc dir = {self._run_directory}/rpc",
         ]
         if settings.address:
             # With a prefix length, Samba also accepts an address that the node does not have yet.

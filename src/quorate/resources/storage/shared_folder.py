@@ -35,9 +35,9 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CannotStart, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
-STATE_FOLDER: Final = ".quorate"
+STATE_DIRECTORY: Final = ".quorate"
 """The directory, at the root of the disk, that holds the state of all servers."""
-RUN_FOLDER: Final = Path("/run/quorate/shares")
+RUN_DIRECTORY: Final = Path("/run/quorate/shares")
 """The parent of one directory per server, with its configuration and its state for current connections.
 
 Only root can enter it, because a user who can read one of Samba's files can lock it, and so block the server."""
@@ -51,7 +51,7 @@ PROGRAM_MISSING: Final = 127
 
 SCRIPT: Final = read_script(__file__, "start-share")
 
-FOLDER: Final = PropertyDefinition(
+DIRECTORY: Final = PropertyDefinition(
     name="folder",
     kind=PropertyKind.STRING,
     form=PropertyForm.PLAIN_PATH,
@@ -73,7 +73,7 @@ ADDRESS: Final = PropertyDefinition(
 )
 
 
-class SharedFolder(SandboxedService):
+class FileShare(SandboxedService):
     """A resource that consists of one file server for one directory."""
 
     packages: ClassVar[tuple[str, ...]]
@@ -145,7 +145,7 @@ class SharedFolder(SandboxedService):
     async def terminate(self) -> None:
         """Kill the server, and delete its configuration and connection state."""
         await super().terminate()
-        await in_thread(lambda: shutil.rmtree(self._run_folder, ignore_errors=True))
+        await in_thread(lambda: shutil.rmtree(self._run_directory, ignore_errors=True))
 
     @override
     async def is_alive(self) -> bool:
@@ -219,52 +219,54 @@ class SharedFolder(SandboxedService):
     # ---------------------------------------------------------------- files
 
     @property
-    def _run_folder(self) -> Path:
-        return RUN_FOLDER / self.context.resource_id
+    def _run_directory(self) -> Path:
+        return RUN_DIRECTORY / self.context.resource_id
 
     async def _write_configuration(self) -> str:
         """Create the server's state directory on the disk, and write its configuration. Return that file's path."""
-        folder = str(self.context.properties["folder"])
+        directory = str(self.context.properties["folder"])
         try:
-            return await DiskWork(f"the disk of {folder}", DISK_LIMIT_S).run(lambda: self._write_beside(Path(folder)))
+            return await DiskWork(f"the disk of {directory}", DISK_LIMIT_S).run(
+                lambda: self._write_beside(Path(directory))
+            )
         except (OSError, DiskNotResponding) as problem:
             raise ResourceFailed(f"the configuration of the server cannot be written: {problem}") from problem
 
-    def _write_beside(self, folder: Path) -> str:
+    def _write_beside(self, directory: Path) -> str:
         # Only on a new disk: if data are missing, clients must not see an empty directory instead.
-        if _is_empty_disk(folder.parent):
-            folder.mkdir(exist_ok=True)
-        if not folder.is_dir():
+        if _is_empty_disk(directory.parent):
+            directory.mkdir(exist_ok=True)
+        if not directory.is_dir():
             raise CannotComeOnlineHere(
-                f"there is no directory {folder}; create it on a File System that this resource depends on"
+                f"there is no directory {directory}; create it on a File System that this resource depends on"
             )
-        if folder.resolve() != folder:
-            raise CannotComeOnlineHere(f"{folder} is a link; set folder={folder.resolve()}")
-        top = mount_of(folder).point
+        if directory.resolve() != directory:
+            raise CannotComeOnlineHere(f"{directory} is a link; set folder={directory.resolve()}")
+        top = mount_of(directory).point
         if top == Path("/"):
             raise CannotComeOnlineHere(
-                f"{folder} is on the machine's own disk, which other nodes do not have; share a directory of a File "
+                f"{directory} is on the machine's own disk, which other nodes do not have; share a directory of a File "
                 "System in this group, and let this resource depend on it"
             )
-        if top == folder:
+        if top == directory:
             raise CannotComeOnlineHere(
-                f"{folder} is the mount point of the disk, where the server keeps its own data; share a directory "
+                f"{directory} is the mount point of the disk, where the server keeps its own data; share a directory "
                 "below it"
             )
-        state = top / STATE_FOLDER / self.context.resource_id
+        state = top / STATE_DIRECTORY / self.context.resource_id
         with locate_file(str(state / CONFIGURATION), follow=False, make_folders=True) as location:
             if not location.guarded:
                 raise CannotComeOnlineHere(f"other users can change the files in {top}; run: chmod go-w {top}")
-        RUN_FOLDER.parent.mkdir(exist_ok=True)
-        RUN_FOLDER.mkdir(0o700, exist_ok=True)
-        with locate_file(str(self._run_folder / CONFIGURATION), make_folders=True) as location:
-            write_file(location.folder, location.name, self._configuration(str(state)).encode(), lasting=False)
-        return str(self._run_folder / CONFIGURATION)
+        RUN_DIRECTORY.parent.mkdir(exist_ok=True)
+        RUN_DIRECTORY.mkdir(0o700, exist_ok=True)
+        with locate_file(str(self._run_directory / CONFIGURATION), make_folders=True) as location:
+            write_file(location.directory, location.name, self._configuration(str(state)).encode(), lasting=False)
+        return str(self._run_directory / CONFIGURATION)
 
 
 def _family(host: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ipaddress.ip_address(host).version == 6 else socket.AF_INET
 
 
-def _is_empty_disk(folder: Path) -> bool:
-    return folder.is_mount() and {one.name for one in folder.iterdir()} <= {"lost+found"}
+def _is_empty_disk(directory: Path) -> bool:
+    return directory.is_mount() and {one.name for one in directory.iterdir()} <= {"lost+found"}

@@ -22,7 +22,7 @@ from quorate.lab.plan import (
     STORAGE_NETWORKS,
     Hardware,
     LabError,
-    default_folder,
+    default_directory,
     parse_networks,
 )
 from quorate.lab.privileges import can_use_namespaces
@@ -131,7 +131,7 @@ def up(
         made = Lab.make(
             name, nodes, profile, namespaces=namespaces, quorum=quorum or "", systemd=systemd, hardware=hardware
         )
-        say(f"{counted(nodes, 'machine')} started; all files of the lab are in {made.folder}")
+        say(f"{counted(nodes, 'machine')} started; all files of the lab are in {made.directory}")
         if made.plan.slow > 1:
             say(f"the machines are emulated, and their clocks run up to {made.plan.slow} times more slowly")
         if not bare:
@@ -141,7 +141,7 @@ def up(
         raise
     except BaseException:
         if made is not None:
-            clear(made.folder)
+            clear(made.directory)
         raise
 
 
@@ -152,7 +152,7 @@ def _start_cluster(made: Lab) -> None:
         recipe.wait_until_up()
     except LabError as failure:
         print_problem(failure.problem)
-        raise LabError("lab_incomplete", lab=made.plan.name, folder=made.folder) from failure
+        raise LabError("lab_incomplete", lab=made.plan.name, folder=made.directory) from failure
 
 
 def _interrupt(number: int, _: object) -> NoReturn:
@@ -168,7 +168,7 @@ def down(name: str) -> None:
     Example:
       quorate lab down
     """
-    present = clear(default_folder(name))
+    present = clear(default_directory(name))
     say(f"lab {name} is deleted" if present else f"there was no lab {name}")
 
 

@@ -207,8 +207,8 @@ def state(session: Session) -> None:
     say(f"{found.description} ({found.value})")
     if found.number:
         say(f"node {found.number}, {found.node}, of cluster {found.cluster}")
-    for folder in found.archived_states:
-        say(f"kept from a former membership: {folder}")
+    for directory in found.archived_states:
+        say(f"kept from a former membership: {directory}")
     for problem in found.problems:
         print_problem(problem)
 

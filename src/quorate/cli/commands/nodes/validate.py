@@ -135,7 +135,7 @@ def validate(
                 write_file_text(report_as_html(report))
             else:
                 with locate_file(str(Path(html).absolute())) as location:
-                    write_file(location.folder, location.name, report_as_html(report).encode(), 0o644)
+                    write_file(location.directory, location.name, report_as_html(report).encode(), 0o644)
         except OSError as problem:
             raise Refused(
                 [error("validation_report_not_written", where="html", file=html, problem=problem.strerror or problem)]

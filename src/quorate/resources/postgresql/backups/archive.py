@@ -84,8 +84,8 @@ async def fill_gaps(repository: Repository, log: PrimaryLog, backup: Backup) -> 
     """Archive the WAL segments that are missing since a backup. Return those that this node no longer has."""
     lost = list[str]()
     needed = (name for name in log.history.files(backup.begin, log.end, log.file_bytes) if name not in log.waiting)
-    for folder, names in groupby(needed, lambda name: name[:16]):
-        archived = {name[:24] for name in await repository.archived(backup.database, folder) if name[24:25] == "-"}
+    for directory, names in groupby(needed, lambda name: name[:16]):
+        archived = {name[:24] for name in await repository.archived(backup.database, directory) if name[24:25] == "-"}
         for name in sorted({*names} - archived):
             words = (repository.settings.data_folder, name, str(begin_of(name, log.file_bytes)))
             end = await repository.shell(PUSH, repository.starter, *words)

@@ -26,7 +26,7 @@ from quorate.resources.postgresql.backups.recovery import time_text
 from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.backups.restores import Restores
 from quorate.resources.postgresql.backups.standby_check import StandbyCheck
-from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PrimaryState
 from quorate.resources.postgresql.server import Server
@@ -65,11 +65,13 @@ def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> b
 class Backups:
     """Manages the backups of one replica. `settings` returns the current properties."""
 
-    def __init__(self, context: Context, folders: Folders, server: Server, settings: Callable[[], Settings]) -> None:
-        self.other_data = OtherData(folders, server)
+    def __init__(
+        self, context: Context, directories: Directories, server: Server, settings: Callable[[], Settings]
+    ) -> None:
+        self.other_data = OtherData(directories, server)
         self._context, self._server, self._settings = context, server, settings
-        self._repository = Repository(context, folders, settings())
-        self._restores = Restores(self._repository, folders.for_tasks(), self.other_data)
+        self._repository = Repository(context, directories, settings())
+        self._restores = Restores(self._repository, directories.for_tasks(), self.other_data)
         self._keeper: Keeper | None = None
         """None unless this replica is a primary with backups."""
         self._work: asyncio.Task[None] | None = None

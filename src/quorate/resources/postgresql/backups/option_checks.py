@@ -36,9 +36,9 @@ async def check_options(
     if not (options := split_options(settings.backup_options)):
         return ()
     lines = "".join(f"{name}={value}\n" for name, value in options if name != "stanza")
-    folder = local_repository(dict(options))
-    _, output = await run(*shell_command(TRY, str(programs), folder), BACKUP_OPTIONS=f"[global]\n{lines}")
+    directory = local_repository(dict(options))
+    _, output = await run(*shell_command(TRY, str(programs), directory), BACKUP_OPTIONS=f"[global]\n{lines}")
     faults = re.findall(r"(?:ERROR: (?:\[\d+\]: )?|WARN: configuration file contains )(.*)", output)
-    if folder and Path(folder).is_relative_to(settings.data_folder):
-        faults.append(f"{folder} is in the data directory, where a new base backup would delete it")
+    if directory and Path(directory).is_relative_to(settings.data_folder):
+        faults.append(f"{directory} is in the data directory, where a new base backup would delete it")
     return tuple(_failed("backup_options", f"backup_options: {fault}") for fault in dict.fromkeys(faults))

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from quorate.files.mounts import mount_of
-from quorate.files.paths import flush_folder, locate_file, read_start
+from quorate.files.paths import fsync_directory, locate_file, read_start
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import FoundData
-from quorate.resources.postgresql.folders import DISK_LIMIT_S, INCOMPLETE, Folders, data_version
+from quorate.resources.postgresql.folders import DISK_LIMIT_S, INCOMPLETE, Directories, data_version
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.programs import NoPrograms, find_programs
 from quorate.resources.postgresql.server import STANDBY_MARK, Server
@@ -41,8 +41,8 @@ class Origin(Value, frozen=True, kw_only=True):
 class OtherData:
     """Inspects and adopts the data directory and its siblings. All methods raise ResourceProblem."""
 
-    def __init__(self, folders: Folders, server: Server) -> None:
-        self._folders, self._server = folders, server
+    def __init__(self, directories: Directories, server: Server) -> None:
+        self._directories, self._server = directories, server
         self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S, is_shared=True)
 
     async def on_disk(self, work: Callable[[], T]) -> T:
@@ -54,23 +54,23 @@ class OtherData:
         except (OSError, DiskNotResponding) as problem:
             raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
 
-    async def origin(self, folder: str) -> Origin:
+    async def origin(self, directory: str) -> Origin:
         """Return the origin of the data in a directory."""
 
         def work() -> Origin:
             try:
-                return decode(read_start(f"{folder}/{ORIGIN}", 4096), Origin, ORIGIN)
+                return decode(read_start(f"{directory}/{ORIGIN}", 4096), Origin, ORIGIN)
             except (FileNotFoundError, Damaged):
                 return Origin()
 
         return await self.on_disk(work)
 
-    async def inspect(self, settings: Settings, folder: str) -> FoundData:
-        """Describe the data in `folder` (default: the data directory).
+    async def inspect(self, settings: Settings, directory: str) -> FoundData:
+        """Describe the data in `directory` (default: the data directory).
 
         Raise ResourceFailed if they cannot be adopted.
         """
-        data, named = Path(settings.data_folder), Path(folder or settings.data_folder)
+        data, named = Path(settings.data_folder), Path(directory or settings.data_folder)
 
         def work() -> FoundData:
             if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
@@ -88,7 +88,7 @@ class OtherData:
             if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
                 raise ResourceFailed(f"{found.what} still runs in {named}; stop it with pg_ctl")
             lock = named / "postmaster.pid"  # an unmanaged server has crashed, or runs where this node cannot see it
-            if lock.exists() and os.fsencode(self._folders.run) not in read_start(str(lock), 4096):
+            if lock.exists() and os.fsencode(self._directories.run) not in read_start(str(lock), 4096):
                 raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
             if named != data:
                 require_renamable(named, data)
@@ -104,18 +104,18 @@ class OtherData:
         finishes the job.
         """
         data = settings.data_folder
-        folder, present = adoption.folder or data, await self.origin(data)
-        if present.number == adoption.number and not await self.on_disk(Path(folder).exists):
+        directory, present = adoption.folder or data, await self.origin(data)
+        if present.number == adoption.number and not await self.on_disk(Path(directory).exists):
             return present.used_timeline
-        await self.inspect(settings, folder)
-        used = max(adoption.generation, (await self.origin(folder)).used_timeline)
+        await self.inspect(settings, directory)
+        used = max(adoption.generation, (await self.origin(directory)).used_timeline)
         origin = Origin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)
-        end = await self._server.run(*shell_command(WRITE_ORIGIN, folder, encode(origin).decode()))
+        end = await self._server.run(*shell_command(WRITE_ORIGIN, directory, encode(origin).decode()))
         await self._server.kill()
         if end.exit_code != 0:
-            raise ResourceFailed(f"the user {settings.user} cannot write to {folder}: {end.text}")
-        if Path(folder) != Path(data):
-            await self.on_disk(lambda: _swap(data, Path(folder).name, adoption.number))
+            raise ResourceFailed(f"the user {settings.user} cannot write to {directory}: {end.text}")
+        if Path(directory) != Path(data):
+            await self.on_disk(lambda: _swap(data, Path(directory).name, adoption.number))
         return used
 
     async def is_given_up(self, settings: Settings, given_up: Collection[str]) -> bool:
@@ -124,22 +124,22 @@ class OtherData:
 
     async def give_up(self, settings: Settings) -> None:
         """Mark the data as an incomplete copy without a version, which forces a new base backup."""
-        await self._folders.begin_copy(settings)
+        await self._directories.begin_copy(settings)
         await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
 
 
-def identity_in(folder: str) -> str | None:
+def identity_in(directory: str) -> str | None:
     """Return the system identifier of the database in a directory, or None if there is none. Raises OSError."""
-    control = Path(folder, "global/pg_control")
+    control = Path(directory, "global/pg_control")
     return str(int.from_bytes(read_start(str(control), 8), sys.byteorder)) if control.exists() else None
 
 
-def require_renamable(*folders: Path) -> None:
+def require_renamable(*directories: Path) -> None:
     """Raise ResourceFailed for a mount point. Only the mount table reveals a bind mount within one file system."""
-    for folder in folders:
-        if not folder.is_symlink() and mount_of(folder).point == folder.resolve():
+    for directory in directories:
+        if not directory.is_symlink() and mount_of(directory).point == directory.resolve():
             raise ResourceFailed(
-                f"{folder} is a mount point, which cannot be renamed; restore with --directory-only, stop the group, "
+                f"{directory} is a mount point, which cannot be renamed; restore with --directory-only, stop the group, "
                 "put the files into the data directory yourself, and run `quorate replica adopt`"
             )
 
@@ -152,5 +152,5 @@ def _swap(data: str, new_name: str, number: int) -> None:
         steps = ((place.name, kept), (place.name + INCOMPLETE, kept + INCOMPLETE), (new_name, place.name))
         for old, new in steps:
             if old in names:
-                os.rename(old, new, src_dir_fd=place.folder, dst_dir_fd=place.folder)
-                flush_folder(folder=place.folder)
+                os.rename(old, new, src_dir_fd=place.directory, dst_dir_fd=place.directory)
+                fsync_directory(directory=place.directory)

@@ -77,7 +77,7 @@ class Recovery:
         """Restore the backup's files. `tablespaces` remaps its tablespaces to other directories."""
         settings = self._settings
         words = [f"--set={self._backup.shown.name}", f"--pg1-path={settings.data_folder}", "--type=none", "--no-delta"]
-        words += [f"--tablespace-map={number}={folder}" for number, folder in tablespaces.items()]
+        words += [f"--tablespace-map={number}={directory}" for number, directory in tablespaces.items()]
         words += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
         await self._repository.run("--repo=1", *words, "restore", limit_ms=LONG_LIMIT_MS)
 

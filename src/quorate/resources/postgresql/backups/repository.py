@@ -16,8 +16,8 @@ from quorate.model.resources.database_jobs import NO_BACKUPS
 from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT, PROGRAM_PATH, local_repository, split_options
 from quorate.resources.postgresql.backups.catalog import Catalog, Database, History, read_catalog, read_history
 from quorate.resources.postgresql.backups.writer import WRITER_FILE, Writer
-from quorate.resources.postgresql.configuration import SOCKET_FOLDER
-from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
+from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.history import file_name
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import LOCAL_SESSION
@@ -49,7 +49,7 @@ ARCHIVE: Final = read_script(
     ARCHIVER_CONFIGURATION=ARCHIVER_CONFIGURATION,
     OVERFLOW=_OVERFLOW,
     DISCARD=_DISCARD,
-    SOCKET_FOLDER=SOCKET_FOLDER,
+    SOCKET_FOLDER=SOCKET_DIRECTORY,
 )
 PUT: Final = read_script(__file__, "put")
 PACKED: Final = read_script(__file__, "packed")
@@ -59,18 +59,18 @@ IS_READ_ONLY: Final = read_script(__file__, "is-read-only")
 class Repository:
     """This node's access to the pgBackRest repository of one resource. All methods raise ResourceProblem."""
 
-    def __init__(self, context: Context, folders: Folders, settings: Settings) -> None:
+    def __init__(self, context: Context, directories: Directories, settings: Settings) -> None:
         self.settings = settings
         self.number = 1
         """The pgBackRest repository number (`--repo`) to read from."""
-        self._context, self._folders, self._write = context, folders, folders.for_tasks().write
+        self._context, self._directories, self._write = context, directories, directories.for_tasks().write
         self._written: dict[str, str] = {}
         self._archiver: str | None = None
 
     @property
     def starter(self) -> str:
         """Return the path of the pgBackRest wrapper script."""
-        return str(self._folders.run / STARTER)
+        return str(self._directories.run / STARTER)
 
     @property
     def unused_passphrases(self) -> list[str]:
@@ -103,9 +103,9 @@ class Repository:
 
     async def is_read_only(self) -> bool:
         """Return True if the archive is a directory that the server's user cannot write to."""
-        if not (folder := local_repository(self.options)):
+        if not (directory := local_repository(self.options)):
             return False
-        return (await self.shell(IS_READ_ONLY, f"{folder}/archive/{self._stanza}")).exit_code == 0
+        return (await self.shell(IS_READ_ONLY, f"{directory}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
         """Write pgBackRest's configuration. `before_change` must cancel all work that uses the previous one."""
@@ -128,20 +128,20 @@ class Repository:
             self._archiver = text
 
     async def _files(self, settings: Settings) -> dict[str, str]:
-        run, secrets = self._folders.run, await self._context.secret("backup_secrets")
+        run, secrets = self._directories.run, await self._context.secret("backup_secrets")
         given = split_options([*settings.backup_options, *map(str, secrets if isinstance(secrets, list) else ())])
         stanza = dict(split_options(settings.backup_options)).get("stanza", "main")
         options = [*((name, _DEFAULTS[name]) for name in _DEFAULTS if name not in dict(given)), *given]
         lines = [f"{name}={value}" for name, value in options if name != "stanza"]
         limit = [line for line in lines if line.startswith("archive-push-queue-max=")]
         own = (
-            f"lock-path={run}/{SOCKET_FOLDER}/locks",
+            f"lock-path={run}/{SOCKET_DIRECTORY}/locks",
             f"[{stanza}]",
             f"pg1-path={settings.data_folder}",
             f"pg1-port={settings.port}",
-            f"pg1-socket-path={run}/{SOCKET_FOLDER}",
+            f"pg1-socket-path={run}/{SOCKET_DIRECTORY}",
         )
-        programs = settings.program_folder or self._folders.programs  # a node without data has no bindir yet
+        programs = settings.program_folder or self._directories.programs  # a node without data has no bindir yet
         variables = (f"PATH={programs}:{PROGRAM_PATH}", f"PGOPTIONS={SESSION_OPTIONS}")
         words = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
         starter = f'exec {words} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIGURATION}}}" "$@"\n'
@@ -192,9 +192,9 @@ class Repository:
             await self.run(f"--repo={self.number}", "--output=json", "--log-level-console=error", *only, "info")
         )
 
-    async def archived(self, database: Database, folder: str = "") -> list[str]:
+    async def archived(self, database: Database, directory: str = "") -> list[str]:
         """List a database's archive, or one of its subdirectories, omitting temporary files."""
-        names = (await self._read("repo-ls", database, folder)).split()
+        names = (await self._read("repo-ls", database, directory)).split()
         return [name for name in names if not name.endswith(".tmp")]
 
     async def timelines(self, database: Database) -> set[int]:
@@ -208,11 +208,14 @@ class Repository:
 
     async def newest_file(self, database: Database, history: History) -> tuple[str, float]:
         """Return the newest archived WAL segment of a timeline or its ancestors, and when it was archived."""
-        for folder in sorted(await self.archived(database), reverse=True):
-            if re.fullmatch("[0-9A-F]{16}", folder) and int(folder[:8], 16) in {history.timeline, *history.earlier}:
-                names = (name for name in await self.archived(database, folder) if name[24:25] == "-")
+        for directory in sorted(await self.archived(database), reverse=True):
+            if re.fullmatch("[0-9A-F]{16}", directory) and int(directory[:8], 16) in {
+                history.timeline,
+                *history.earlier,
+            }:
+                names = (name for name in await self.archived(database, directory) if name[24:25] == "-")
                 if name := max(names, default=""):
-                    listed = await self._read("repo-ls", database, folder, "--output=json", f"--filter=^{name[:25]}")
+                    listed = await self._read("repo-ls", database, directory, "--output=json", f"--filter=^{name[:25]}")
                     return name[:24], max(map(float, re.findall(r'"time":(\d+)', listed)), default=0.0)
         return "", 0.0
 

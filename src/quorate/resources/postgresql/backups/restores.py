@@ -29,7 +29,7 @@ from quorate.resources.postgresql.backups.recovery import Recovery
 from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, Repository
 from quorate.resources.postgresql.backups.room import require_reserve, require_room
 from quorate.resources.postgresql.copies import EMPTY
-from quorate.resources.postgresql.folders import INCOMPLETE, Folders
+from quorate.resources.postgresql.folders import INCOMPLETE, Directories
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PrimaryState
 from quorate.resources.postgresql.programs import find_programs
@@ -47,8 +47,8 @@ RESTORED: Final = "restored-"
 class Restores:
     """Runs the restores of one node. All methods raise ResourceProblem."""
 
-    def __init__(self, repository: Repository, folders: Folders, other: OtherData) -> None:
-        self._repository, self._folders, self._other = repository, folders, other
+    def __init__(self, repository: Repository, directories: Directories, other: OtherData) -> None:
+        self._repository, self._directories, self._other = repository, directories, other
         self._one = asyncio.Lock()
         self._is_tidy = False
 
@@ -65,12 +65,14 @@ class Restores:
             "a node without the original, which uses this directory",
         )
         await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup, own))
-        for folder in request.other_folders if choice.is_copy else ():  # the original may have a replica on this node
-            if await self._other.on_disk(partial(identity_in, folder)) == backup.database.data:
-                await self._other.on_disk(partial(_require_tablespaces, folder, backup, other))
-        folders = (_beside(settings, request.id).data_folder, *backup.tablespaces.values())
+        for directory in (
+            request.other_folders if choice.is_copy else ()
+        ):  # the original may have a replica on this node
+            if await self._other.on_disk(partial(identity_in, directory)) == backup.database.data:
+                await self._other.on_disk(partial(_require_tablespaces, directory, backup, other))
+        directories = (_beside(settings, request.id).data_folder, *backup.tablespaces.values())
         if not await self._other.on_disk(lambda: _unfinished(settings)):  # a restore deletes these, then rechecks
-            await self._other.on_disk(lambda: require_room(folders, backup.shown.size_bytes))
+            await self._other.on_disk(lambda: require_room(directories, backup.shown.size_bytes))
         return choice
 
     async def beside_data(
@@ -81,15 +83,15 @@ class Restores:
             settings = self._repository.settings
             await self._drop_unfinished(settings)
             choice, there = await self.plan(record, request), _beside(settings, request.id)
-            folders = (there.data_folder, there.wal_folder, *choice.backup.tablespaces.values())
+            directories = (there.data_folder, there.wal_folder, *choice.backup.tablespaces.values())
             self._is_tidy = False
             try:
-                found = await self._while_room(folders, self._fill(there, choice, request, say))
+                found = await self._while_room(directories, self._fill(there, choice, request, say))
             except ResourceProblem:
                 with contextlib.suppress(ResourceProblem):
                     await self._drop_unfinished(settings)
                 raise
-            await (self._drop_unfinished(settings) if request.action == "verify" else self._folders.end_copy(there))
+            await (self._drop_unfinished(settings) if request.action == "verify" else self._directories.end_copy(there))
             return choice, found
 
     async def tidy(self) -> None:
@@ -99,11 +101,11 @@ class Restores:
                 await self._drop_unfinished(self._repository.settings)
                 self._is_tidy = True
 
-    async def _while_room(self, folders: tuple[str, ...], work: Coroutine[object, object, T]) -> T:
+    async def _while_room(self, directories: tuple[str, ...], work: Coroutine[object, object, T]) -> T:
         task = start_task(work, "restore", raises=ResourceProblem)
         try:
             while not (await asyncio.wait({task}, timeout=ROOM_CHECK_S))[0]:
-                await self._other.on_disk(lambda: require_reserve(folders))
+                await self._other.on_disk(lambda: require_reserve(directories))
             return task.result()
         finally:
             await cancel(task)
@@ -113,13 +115,13 @@ class Restores:
     ) -> FoundData:
         backup = choice.backup
         tablespaces = {
-            number: f"{re.sub(f'/{RESTORED}[^/]*$', '', folder)}/{RESTORED}{request.id}"
-            for number, folder in backup.tablespaces.items()
+            number: f"{re.sub(f'/{RESTORED}[^/]*$', '', directory)}/{RESTORED}{request.id}"
+            for number, directory in backup.tablespaces.items()
         }
         recovery = await self._recovery(there, backup)
         if await self._other.on_disk(Path(there.data_folder).exists):
             raise ResourceFailed(f"{there.data_folder} exists already")
-        await self._folders.begin_copy(there, tablespaces.values())
+        await self._directories.begin_copy(there, tablespaces.values())
         say(f"restoring backup {backup.shown.name}")
         await recovery.copy_files(tablespaces)
         say("applying the archive")
@@ -138,14 +140,14 @@ class Restores:
             next_commit_s=done.next_commit_s,
         )
 
-    async def _write_origin(self, folder: str, timeline: int) -> None:
+    async def _write_origin(self, directory: str, timeline: int) -> None:
         catalog = await self._repository.catalog()
         writer = await self._repository.writer(catalog)
         archived = [one for database in catalog.databases for one in await self._repository.timelines(database)]
         origin = Origin(used_timeline=max(timeline, writer.timeline if writer is not None else 0, *archived))
-        end = await self._repository.shell(WRITE_ORIGIN, folder, encode(origin).decode())
+        end = await self._repository.shell(WRITE_ORIGIN, directory, encode(origin).decode())
         if end.exit_code != 0:
-            raise ResourceFailed(f"{folder} cannot be written: {end.text}")
+            raise ResourceFailed(f"{directory} cannot be written: {end.text}")
 
     async def as_copy(
         self, record: BackupRecord, primary: PrimaryState, *, only_present_timeline: bool
@@ -174,10 +176,14 @@ class Restores:
         for job in await self._other.on_disk(lambda: _unfinished(settings)):
             there = _beside(settings, job)
             # WAL replay may have linked a tablespace that another data directory uses.
-            folders = [folder for folder in await self._folders.begin_copy(there) if folder.endswith(RESTORED + job)]
-            await self._repository.shell(EMPTY, *folders, limit_ms=LONG_LIMIT_MS)
-            await self._other.on_disk(partial(_remove_empty, folders))
-            await self._folders.end_copy(there)
+            directories = [
+                directory
+                for directory in await self._directories.begin_copy(there)
+                if directory.endswith(RESTORED + job)
+            ]
+            await self._repository.shell(EMPTY, *directories, limit_ms=LONG_LIMIT_MS)
+            await self._other.on_disk(partial(_remove_empty, directories))
+            await self._directories.end_copy(there)
 
 
 def _unfinished(settings: Settings) -> list[str]:
@@ -190,19 +196,21 @@ def _unfinished(settings: Settings) -> list[str]:
 
 
 def _beside(settings: Settings, job: str) -> Settings:
-    data, log = (folder and f"{folder}.{RESTORED}{job}" for folder in (settings.data_folder, settings.wal_folder))
+    data, log = (
+        directory and f"{directory}.{RESTORED}{job}" for directory in (settings.data_folder, settings.wal_folder)
+    )
     return replace(settings, data_folder=data, wal_folder=log)
 
 
-def _remove_empty(folders: list[str]) -> None:
-    for folder in folders:
-        with contextlib.suppress(FileNotFoundError), locate_file(folder, follow=False) as place:
-            os.rmdir(place.name, dir_fd=place.folder)
+def _remove_empty(directories: list[str]) -> None:
+    for directory in directories:
+        with contextlib.suppress(FileNotFoundError), locate_file(directory, follow=False) as place:
+            os.rmdir(place.name, dir_fd=place.directory)
 
 
-def _require_tablespaces(folder: str, backup: Backup, way_out: str) -> None:
+def _require_tablespaces(directory: str, backup: Backup, way_out: str) -> None:
     """Reject a restore whose WAL could create a tablespace that already exists, and so overwrite other data."""
-    data = Path(folder)
+    data = Path(directory)
     for link in sorted(data.parent.glob(f"{data.name}*/pg_tblspc/*")):
         is_beside = link.parents[1] == data or link.parents[1].name.startswith(f"{data.name}.")
         if is_beside and link.is_symlink() and link.exists() and link.name not in map(str, backup.tablespaces):

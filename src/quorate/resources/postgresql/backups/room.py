@@ -14,16 +14,18 @@ MAX_RESERVE_BYTES: Final = 1 << 30
 """The cap on the reserve, which is otherwise 5% of each disk."""
 
 
-def _spare_bytes(folders: Iterable[str]) -> dict[Path, int]:
+def _spare_bytes(directories: Iterable[str]) -> dict[Path, int]:
     """Return the free space above the reserve on each disk that holds, or will hold, one of these directories."""
-    places = (next(one for one in (path, *path.parents) if one.exists()) for path in map(Path, filter(None, folders)))
+    places = (
+        next(one for one in (path, *path.parents) if one.exists()) for path in map(Path, filter(None, directories))
+    )
     disks = {place: shutil.disk_usage(place) for place in {one.stat().st_dev: one for one in places}.values()}
     return {place: disk.free - min(disk.total // 20, MAX_RESERVE_BYTES) for place, disk in disks.items()}
 
 
-def require_room(folders: Iterable[str], size_bytes: int) -> None:
+def require_room(directories: Iterable[str], size_bytes: int) -> None:
     """Raise ResourceFailed unless a database of this size fits into these directories."""
-    spare = _spare_bytes(folders)
+    spare = _spare_bytes(directories)
     if (free := max(0, sum(spare.values()))) < (needed := size_bytes * 11 // 10):
         raise ResourceFailed(
             f"a second copy of the database needs {size_text(needed)}, but only {size_text(free)} can be used in "
@@ -31,8 +33,8 @@ def require_room(folders: Iterable[str], size_bytes: int) -> None:
         )
 
 
-def require_reserve(folders: Iterable[str]) -> None:
+def require_reserve(directories: Iterable[str]) -> None:
     """Raise ResourceFailed if a disk is nearly full. The space that the WAL will need is not known in advance."""
-    for place, spare in _spare_bytes(folders).items():
+    for place, spare in _spare_bytes(directories).items():
         if spare < 0:
             raise ResourceFailed(f"the disk of {place} is nearly full, so the copy was given up; free some space there")
