@@ -245,15 +245,15 @@ async def test_worker_has_all_that_the_previews_of_an_operator_need(rest: Rest) 
 
 
 async def test_costly_requests_go_to_a_worker_that_no_lower_role_uses(tmp_path: Path) -> None:
-    twins = dict[str, MemoryWorker]()
+    fakes = dict[str, MemoryWorker]()
 
     async def workers_of(http: httpx2.AsyncClient, path: str, body: object = None) -> set[str]:
-        before = {name: one.jobs for name, one in twins.items()}
+        before = {name: one.jobs for name, one in fakes.items()}
         (await http.request("GET" if body is None else "POST", f"/v1/{path}", json=body)).raise_for_status()
-        return {name for name, one in twins.items() if one.jobs > before[name]}
+        return {name for name, one in fakes.items() if one.jobs > before[name]}
 
     async with rest_server(tmp_path) as rest, rest.local() as root, rest.remote("viewer") as viewer:
-        twins.update((name, one) for name, one in rest.world.workers.items() if isinstance(one, MemoryWorker))
+        fakes.update((name, one) for name, one in rest.world.workers.items() if isinstance(one, MemoryWorker))
         assert await workers_of(root, "configuration/apply", {"text": "groups: {web: }"}) == {"plans"}
         assert not await workers_of(root, "resources", SITE)
         assert await workers_of(root, "resources/s/log") == {"logs"}

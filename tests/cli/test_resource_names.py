@@ -54,7 +54,7 @@ groups:
 
 
 @pytest.fixture
-def twins(line: CommandLine) -> CommandLine:
+def fakes(line: CommandLine) -> CommandLine:
     line.run("group", "create", "spare")
     for group in ("web", "wiki"):
         line.run("group", "create", group)
@@ -79,30 +79,30 @@ def commands_about_a_resource(group: click.Group = main, path: str = "") -> Iter
             yield path + name
 
 
-def test_every_command_needs_the_group_and_leaves_the_other_resource_alone(twins: CommandLine) -> None:
-    commands, other = sorted({*commands_about_a_resource(), *MORE_WORDS}), shown(twins, "web/server")
+def test_every_command_needs_the_group_and_leaves_the_other_resource_alone(fakes: CommandLine) -> None:
+    commands, other = sorted({*commands_about_a_resource(), *MORE_WORDS}), shown(fakes, "web/server")
     assert len(commands) > 15, "the search finds nothing"
     for command in commands:
         words, more = command.split(), MORE_WORDS.get(command, ())
-        assert "name the group, too: web/server, wiki/server" in twins.run(*words, "server", *more, status=2), command
-        answer = CliRunner().invoke(main, [*words, "wiki/server", *more], env={"QUORATE_ROOT": str(twins.root)})
+        assert "name the group, too: web/server, wiki/server" in fakes.run(*words, "server", *more, status=2), command
+        answer = CliRunner().invoke(main, [*words, "wiki/server", *more], env={"QUORATE_ROOT": str(fakes.root)})
         assert not re.search(r"name_ambiguous|name_unknown|route_unknown|internal_fault", answer.output), command
         assert not re.search(r"quorate [a-z -]+ '?(server|disk)\b", answer.output), answer.output
-        assert shown(twins, "web/server") == other, command
+        assert shown(fakes, "web/server") == other, command
         match command:
             case "resource delete":
-                twins.run("resource", "create", "server", "--group", "wiki", *PROGRAM)
+                fakes.run("resource", "create", "server", "--group", "wiki", *PROGRAM)
             case "config rename resource":
-                twins.run("config", "rename", "resource", "other", "server")
+                fakes.run("config", "rename", "resource", "other", "server")
             case "resource move-to-group":
-                twins.run("resource", "move-to-group", "spare/server", "wiki")
+                fakes.run("resource", "move-to-group", "spare/server", "wiki")
             case _:
                 pass
 
 
-def test_every_route_takes_a_resource_with_its_group(twins: CommandLine) -> None:
+def test_every_route_takes_a_resource_with_its_group(fakes: CommandLine) -> None:
     routes = [route for route in ROUTES if route.path.startswith("/v1/resources/{name}")]
-    transport = httpx2.HTTPTransport(uds=str(twins.root / "run/quorate/service.sock"))
+    transport = httpx2.HTTPTransport(uds=str(fakes.root / "run/quorate/service.sock"))
     with httpx2.Client(transport=transport, base_url="http://localhost") as http:
         for route in routes:
             query = {"preview": "true"} if route.changes else {}
@@ -131,48 +131,48 @@ def test_no_problem_and_no_proposed_command_has_the_bare_name_of_a_resource() ->
     assert not faults, "use ClusterView.resource_name, or full_name for another resource than that of the command"
 
 
-def test_name_is_taken_only_in_its_own_group(twins: CommandLine) -> None:
+def test_name_is_taken_only_in_its_own_group(fakes: CommandLine) -> None:
     taken = "there is already a resource 'web/server'"
-    assert taken in twins.run("resource", "create", "Server", "--group", "web", *PROGRAM, status=2)
-    assert taken in twins.run("config", "rename", "resource", "web/disk", "server", status=2)
-    assert taken in twins.run("resource", "move-to-group", "wiki/server", "web", status=2)
-    assert "did you mean web/server?" in twins.run("resource", "show", "web/sever", status=2)
-    twins.run("resource", "delete", "web/server")
-    assert shown(twins, "server")["group"] == "wiki"
+    assert taken in fakes.run("resource", "create", "Server", "--group", "web", *PROGRAM, status=2)
+    assert taken in fakes.run("config", "rename", "resource", "web/disk", "server", status=2)
+    assert taken in fakes.run("resource", "move-to-group", "wiki/server", "web", status=2)
+    assert "did you mean web/server?" in fakes.run("resource", "show", "web/sever", status=2)
+    fakes.run("resource", "delete", "web/server")
+    assert shown(fakes, "server")["group"] == "wiki"
 
 
-def test_dependencies_and_copies_stay_in_their_group(twins: CommandLine) -> None:
-    twins.run("resource", "set", "wiki/server", "--depends-on", "disk")
-    twins.run("resource", "set", "web/server", "--depends-on", "web/disk")
-    refused = twins.run("resource", "set", "web/server", "--depends-on", "wiki/disk", status=2)
+def test_dependencies_and_copies_stay_in_their_group(fakes: CommandLine) -> None:
+    fakes.run("resource", "set", "wiki/server", "--depends-on", "disk")
+    fakes.run("resource", "set", "web/server", "--depends-on", "web/disk")
+    refused = fakes.run("resource", "set", "web/server", "--depends-on", "wiki/disk", status=2)
     assert "resource wiki/disk is in another group" in refused
-    assert twins.run("resource", "copy", "wiki/server", "server", "--group", "spare").startswith("spare/server: ")
+    assert fakes.run("resource", "copy", "wiki/server", "server", "--group", "spare").startswith("spare/server: ")
     for group in ("web", "wiki", "spare"):
-        found = json.loads(twins.run("resource", "dependencies", f"{group}/server", "--json"))
-        assert found["expression_by_id"] == f"[{shown(twins, f'{group}/disk')['id']}]"
+        found = json.loads(fakes.run("resource", "dependencies", f"{group}/server", "--json"))
+        assert found["expression_by_id"] == f"[{shown(fakes, f'{group}/disk')['id']}]"
 
 
-def test_history_and_properties_tell_the_resources_apart(twins: CommandLine) -> None:
-    twins.run("config", "set", "resource/wiki/server", "restart_threshold=7")
-    assert re.search(r"restart_threshold +7 ", twins.run("config", "show", "resource", "wiki/server"))
-    assert "restart_threshold" not in twins.run("resource", "show", "web/server")
-    twins.run("resource", "delete", "web/server")
-    twins.run("history", "revert", str(twins.world.engine.engine.revision))
+def test_history_and_properties_tell_the_resources_apart(fakes: CommandLine) -> None:
+    fakes.run("config", "set", "resource/wiki/server", "restart_threshold=7")
+    assert re.search(r"restart_threshold +7 ", fakes.run("config", "show", "resource", "wiki/server"))
+    assert "restart_threshold" not in fakes.run("resource", "show", "web/server")
+    fakes.run("resource", "delete", "web/server")
+    fakes.run("history", "revert", str(fakes.world.engine.engine.revision))
     for group in ("web", "wiki"):
-        changes = json.loads(twins.run("history", "list", "--object", f"{group}/disk", "--json"))["changes"]
+        changes = json.loads(fakes.run("history", "list", "--object", f"{group}/disk", "--json"))["changes"]
         created = {one["record"]["object_id"] for one in changes}
-        assert shown(twins, f"{group}/disk")["id"] in created
-    assert shown(twins, "web/server")["id"] != shown(twins, "wiki/server")["id"]
+        assert shown(fakes, f"{group}/disk")["id"] in created
+    assert shown(fakes, "web/server")["id"] != shown(fakes, "wiki/server")["id"]
 
 
-def test_backup_restores_resources_with_the_same_name(twins: CommandLine, tmp_path: Path) -> None:
-    before, file = shown(twins, "web/server")["id"], str(tmp_path / "backup")
-    twins.run("cluster", "backup", "--to", file)
-    twins.run("resource", "delete", "web/server")
-    twins.run("resource", "create", "server", "--group", "web", *PROGRAM)
-    assert re.search(r"added +resource +web/server", twins.run("cluster", "restore", file, "--dry-run"))
-    twins.run("cluster", "restore", file, "--yes")
-    assert shown(twins, "web/server")["id"] == before
+def test_backup_restores_resources_with_the_same_name(fakes: CommandLine, tmp_path: Path) -> None:
+    before, file = shown(fakes, "web/server")["id"], str(tmp_path / "backup")
+    fakes.run("cluster", "backup", "--to", file)
+    fakes.run("resource", "delete", "web/server")
+    fakes.run("resource", "create", "server", "--group", "web", *PROGRAM)
+    assert re.search(r"added +resource +web/server", fakes.run("cluster", "restore", file, "--dry-run"))
+    fakes.run("cluster", "restore", file, "--yes")
+    assert shown(fakes, "web/server")["id"] == before
 
 
 def test_file_has_the_same_name_in_two_groups(line: CommandLine, tmp_path: Path) -> None:
@@ -190,25 +190,25 @@ def test_file_has_the_same_name_in_two_groups(line: CommandLine, tmp_path: Path)
     assert shown(line, "server")["group"] == "wiki"
 
 
-def test_shell_offers_resources_with_their_groups(twins: CommandLine) -> None:
-    twins.run("config", "rename", "resource", "wiki/disk", "data")
+def test_shell_offers_resources_with_their_groups(fakes: CommandLine) -> None:
+    fakes.run("config", "rename", "resource", "wiki/disk", "data")
     words = {"COMP_WORDS": "quorate resource show ", "COMP_CWORD": "3"}
-    environment = {"QUORATE_ROOT": str(twins.root), "_QUORATE_COMPLETE": "bash_complete", **words}
+    environment = {"QUORATE_ROOT": str(fakes.root), "_QUORATE_COMPLETE": "bash_complete", **words}
     offered = CliRunner().invoke(main, env=environment, prog_name="quorate").output.replace("plain,", "").split()
     assert sorted(offered) == ["data", "disk", "web/disk", "web/server", "wiki/data", "wiki/server"]
 
 
-def test_two_databases_cannot_have_the_same_data_directory(twins: CommandLine) -> None:
+def test_two_databases_cannot_have_the_same_data_directory(fakes: CommandLine) -> None:
     create = ("resource", "create", "db", "--type", "postgresql", "--group")
-    twins.run(*create, "web")
-    assert "resource web/db already keeps its data in /var/lib/" in twins.run(*create, "wiki", status=2)
-    twins.run(*create, "wiki", "data_folder=/srv/wiki", "port=5433")
+    fakes.run(*create, "web")
+    assert "resource web/db already keeps its data in /var/lib/" in fakes.run(*create, "wiki", status=2)
+    fakes.run(*create, "wiki", "data_folder=/srv/wiki", "port=5433")
     untried = "--ignore-agent"  # the other nodes of this cluster cannot try the values
-    assert "data_folder_in_use" in twins.run("resource", "set", "wiki/db", "data_folder=", untried, status=2)
+    assert "data_folder_in_use" in fakes.run("resource", "set", "wiki/db", "data_folder=", untried, status=2)
 
 
-def test_list_goes_on_after_a_resource_with_its_group(twins: CommandLine) -> None:
-    rest = list_resources(twins.world, ListPart(after="web/server")).resources
+def test_list_goes_on_after_a_resource_with_its_group(fakes: CommandLine) -> None:
+    rest = list_resources(fakes.world, ListPart(after="web/server")).resources
     assert [one.full_name for one in rest] == ["wiki/disk", "wiki/server"]
     with pytest.raises(Refused, match="several groups"):
-        list_resources(twins.world, ListPart(after="server"))
+        list_resources(fakes.world, ListPart(after="server"))

@@ -123,7 +123,7 @@ def test_unsent_request_was_not_executed_but_a_missing_answer_proves_nothing() -
     assert Refused(3, "etcdserver: request is too large").blames_request
 
 
-async def test_database_twin_simulates_the_injected_faults() -> None:
+async def test_database_fake_simulates_the_injected_faults() -> None:
     store = MemoryStore()
     client = store.client("n1")
     client.inject(Fault.NEVER_EXECUTED, Fault.UNAVAILABLE, Fault.LATE_ANSWER, Fault.ALARM_AFTER_EXECUTION)
@@ -139,7 +139,7 @@ async def test_database_twin_simulates_the_injected_faults() -> None:
     assert store.engine.revision == 3
 
 
-async def test_fault_script_sees_each_call_of_the_twin_and_chooses_its_fault() -> None:
+async def test_fault_script_sees_each_call_of_the_fake_and_chooses_its_fault() -> None:
     seen: list[Call] = []
 
     def script(call: Call) -> Fault | None:
@@ -162,7 +162,7 @@ async def test_fault_script_sees_each_call_of_the_twin_and_chooses_its_fault() -
     assert (await client.read(keys=["/k"])).items[0].mod_revision == 2
 
 
-async def test_database_twin_refuses_writes_on_an_alarm_and_all_calls_when_unavailable() -> None:
+async def test_database_fake_refuses_writes_on_an_alarm_and_all_calls_when_unavailable() -> None:
     store = MemoryStore()
     client = store.client()
     store.alarm = "NOSPACE"

@@ -27,7 +27,7 @@ class World(Protocol):
     def inputs(self) -> dict[str, str]: ...
 
 
-class Twin:
+class Fake:
     def __init__(self, root: Path) -> None:
         del root
         self.agents = MemoryAgents(plugs={"7": True})
@@ -43,7 +43,7 @@ class Real:
         self.inputs = {"folder": str(root), "passwd": "very secret"}
 
 
-@pytest.fixture(params=[Twin, Real])
+@pytest.fixture(params=[Fake, Real])
 def world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
     made: World = request.param(tmp_path)
     return made

@@ -30,7 +30,7 @@ class World(Protocol):
     def take_away(self) -> None: ...
 
 
-class Twin:
+class Fake:
     def __init__(self) -> None:
         self.witness = MemoryWitness()
 
@@ -82,7 +82,7 @@ REAL = [pytest.param(kind, marks=pytest.mark.slow) for kind in ("s3", "azure")]
 async def world(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[World]:
     match request.param:
         case "twin":
-            yield Twin()
+            yield Fake()
         case "share":
             yield Directory(tmp_path / "share")
         case kind:
@@ -137,10 +137,10 @@ async def test_unreachable_light_witness_is_reported_as_lost(world: World) -> No
 
 
 async def test_node_that_got_no_answer_can_read_that_its_record_was_written() -> None:
-    twin = MemoryWitness(record=record(1, BOTH), lose_answers={1})
+    fake = MemoryWitness(record=record(1, BOTH), lose_answers={1})
     with pytest.raises(WitnessLost):
-        await twin.access_for(1).swap(record(1, BOTH), record(2, 1, "mine"))
-    assert await twin.access_for(1).read() == record(2, 1, "mine")
+        await fake.access_for(1).swap(record(1, BOTH), record(2, 1, "mine"))
+    assert await fake.access_for(1).read() == record(2, 1, "mine")
 
 
 async def test_light_witness_on_a_share_keeps_only_the_newest_records(tmp_path: Path) -> None:

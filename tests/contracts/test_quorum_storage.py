@@ -58,7 +58,7 @@ class World(Protocol):
         ...
 
 
-class TwinWorld:
+class FakeWorld:
     def __init__(self, *, falls: bool = True) -> None:
         self.storage = MemoryStorage(lock_ends_with_holder=falls)
 
@@ -184,7 +184,7 @@ def device_world(tmp_path: Path) -> Iterator[DeviceWorld]:
 @pytest.fixture(params=["twin", "directory"])
 def world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
     """A storage that releases a lock when its holder dies."""
-    return TwinWorld() if request.param == "twin" else DirectoryWorld(tmp_path)
+    return FakeWorld() if request.param == "twin" else DirectoryWorld(tmp_path)
 
 
 @pytest.fixture(
@@ -202,7 +202,7 @@ def slow_world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
     if request.param == "device":
         made: World = request.getfixturevalue("device_world")
         return made
-    return TwinWorld(falls=False) if request.param == "twin" else DirectoryWorld(tmp_path, falls=False)
+    return FakeWorld(falls=False) if request.param == "twin" else DirectoryWorld(tmp_path, falls=False)
 
 
 @pytest.fixture(
@@ -219,7 +219,7 @@ def any_world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
     """Every kind of storage, no matter when it releases a lock."""
     match request.param:
         case "twin" | "slow twin":
-            return TwinWorld(falls=request.param == "twin")
+            return FakeWorld(falls=request.param == "twin")
         case "directory" | "nfs":
             return DirectoryWorld(tmp_path, falls=request.param == "directory")
         case "multipath":

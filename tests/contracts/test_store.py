@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import cast
 
 import pytest
-from in_memory.store_worlds import EtcdWorld, TwinWorld, World
+from in_memory.store_worlds import EtcdWorld, FakeWorld, World
 from servers.etcd_members import EtcdMembers, running_members
 from servers.tcp_proxy import TcpProxy
 
@@ -36,7 +36,7 @@ def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdMembers]:
 @pytest.fixture(params=["twin", pytest.param("etcd", marks=pytest.mark.etcd)])
 async def world(request: pytest.FixtureRequest) -> AsyncIterator[World]:
     if request.param == "twin":
-        yield TwinWorld()
+        yield FakeWorld()
         return
     members = cast("EtcdMembers", request.getfixturevalue("member"))
     port = int(members.settings["a"].client.rpartition(":")[2])

@@ -139,7 +139,7 @@ async def test_worker_is_replaced_after_its_memory_limit_and_after_a_kill(proces
     assert await process.run(abs, -1) == 1
 
 
-async def test_process_gives_the_same_responses_as_its_twin(process: WorkerProcess, tmp_path: Path) -> None:
+async def test_process_gives_the_same_responses_as_its_fake(process: WorkerProcess, tmp_path: Path) -> None:
     async with rest_server(tmp_path) as rest, rest.local() as root, rest.remote("viewer") as viewer:
         await root.post("/v1/groups", json={"name": "web"})
         await root.post("/v1/resources", json=SITE)

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import cast
 
 import pytest
-from simulator.replicated_disk.kernel import SIZE_BYTES, Disk, TwinDevice
+from simulator.replicated_disk.kernel import SIZE_BYTES, Disk, FakeDevice
 from simulator.replicated_disk.node import REPLICAS, disk_on
 
 from quorate.files import drbd
@@ -44,7 +44,7 @@ def with_data(current: int, base: int = 0, *, identity: int = OURS, former: tupl
 
 
 def pair(first: Disk, second: Disk, **properties: PropertyValue) -> tuple[ReplicatedDisk, ReplicatedDisk]:
-    values, devices = MemoryValues(), [TwinDevice(None, lambda _: None) for _ in range(2)]
+    values, devices = MemoryValues(), [FakeDevice(None, lambda _: None) for _ in range(2)]
     for device, disk, peer in zip(devices, (first, second), reversed(devices), strict=True):
         device.disk, device.peer = disk, peer
     return disk_on(1, devices[0], values, None, **properties), disk_on(2, devices[1], values, None, **properties)
@@ -182,9 +182,9 @@ async def test_data_of_an_earlier_first_start_of_the_same_resource_are_never_rep
 async def test_only_copy_keeps_its_position_if_its_disk_fails_and_it_is_asked_while_it_ends() -> None:
     first, _ = pair(Disk(), Disk())
     await start_alone(first)
-    twin, before = cast("TwinDevice", first.device), await first.position()
-    twin.lose_disk(is_noted=True)
-    twin.disk.fails = False
+    fake, before = cast("FakeDevice", first.device), await first.position()
+    fake.lose_disk(is_noted=True)
+    fake.disk.fails = False
 
     await asyncio.gather(first.terminate(), first.position())
 
@@ -193,14 +193,14 @@ async def test_only_copy_keeps_its_position_if_its_disk_fails_and_it_is_asked_wh
 
 async def test_standby_takes_another_disk_at_once() -> None:
     _, second = pair(Disk(), Disk())
-    twin = cast("TwinDevice", second.device)
-    await twin.prepare(OURS, keeps_data=False)
-    await twin.up()
-    twin.has_new_properties = True
+    fake = cast("FakeDevice", second.device)
+    await fake.prepare(OURS, keeps_data=False)
+    await fake.up()
+    fake.has_new_properties = True
 
     await second.stand_by(REPLICAS[1])
 
-    assert twin.status() is None
+    assert fake.status() is None
 
 
 async def test_standby_says_why_it_gets_no_copy() -> None:
@@ -240,7 +240,7 @@ async def test_primary_gives_up_a_disk_that_hangs_only_if_the_standby_has_every_
     disk.hangs = True
     assert await first.is_alive()
     assert first.problem() == "the disk hangs"
-    copying, kernel = asyncio.create_task(second.rebuild(REPLICAS[1])), cast("TwinDevice", first.device)
+    copying, kernel = asyncio.create_task(second.rebuild(REPLICAS[1])), cast("FakeDevice", first.device)
     while not copying.done():
         kernel.meet()
         kernel.copy()

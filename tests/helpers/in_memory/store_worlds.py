@@ -66,7 +66,7 @@ class World(Protocol):
         ...
 
 
-class TwinWorld:
+class FakeWorld:
     """The in-memory twin."""
 
     def __init__(self) -> None:

@@ -156,9 +156,9 @@ def discover(view: ClusterView) -> Findings:
         sighting = sightings[subnet]
         if any(_overlap(subnet, prefix) for spec in networks.values() for prefix in spec.prefixes):
             continue
-        twin = _other_family(subnet, sighting, networks)
-        if twin is not None:
-            networks[twin.id] = replace(twin, prefixes=(*twin.prefixes, str(subnet)))
+        dual_stack = _other_family(subnet, sighting, networks)
+        if dual_stack is not None:
+            networks[dual_stack.id] = replace(dual_stack, prefixes=(*dual_stack.prefixes, str(subnet)))
         elif len(set(sighting.addresses.values())) == len(sighting.addresses) >= MIN_NODES:
             made = NetworkSpec(
                 id=network_id(cluster, str(subnet)),

@@ -69,7 +69,7 @@ class Write:
     has_program: bool = True
 
 
-class TwinDevice(Device):
+class FakeDevice(Device):
     """The kernel of one node. `acknowledged` is called when a program hears that its write has succeeded."""
 
     def __init__(self, broken: Broken | None, acknowledged: Callable[[int], None]) -> None:
@@ -166,7 +166,7 @@ class TwinDevice(Device):
             target.disk.noted = source.disk.noted.copy()
             source.connection, source.peer_disk, target.connection = "SyncSource", "Inconsistent", "SyncTarget"
 
-    def _direction(self) -> tuple[bool, TwinDevice | None] | None:
+    def _direction(self) -> tuple[bool, FakeDevice | None] | None:
         """Return if everything is copied, and to which side. Return None if the two sides refuse each other."""
         both = ((self, self.peer), (self.peer, self))
         if self.disk.ancestry.current == self.peer.disk.ancestry.current:

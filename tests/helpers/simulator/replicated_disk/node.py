@@ -23,7 +23,7 @@ from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 from quorate.sdk.stored_values import NotStored
 from simulator.replicated_disk.broken import Broken
-from simulator.replicated_disk.kernel import Turn, TwinDevice
+from simulator.replicated_disk.kernel import FakeDevice, Turn
 
 REPLICAS = {number: Replica(f"node{number}", f"192.0.2.{number}") for number in (1, 2)}
 POLICY = Policy()
@@ -74,10 +74,10 @@ class _ConnectsAgain(ReplicatedDisk):
     @override
     async def stand_by(self, primary: Replica | None) -> None:
         await super().stand_by(primary)
-        twin = cast("TwinDevice", self.device)
-        if not twin.is_up:
-            await twin.up()
-            await twin.connect("", "", 0, twin.secret)
+        fake = cast("FakeDevice", self.device)
+        if not fake.is_up:
+            await fake.up()
+            await fake.connect("", "", 0, fake.secret)
 
 
 class _AloneWithoutDisk(ReplicatedDisk):
@@ -87,7 +87,7 @@ class _AloneWithoutDisk(ReplicatedDisk):
 
 
 def disk_on(
-    number: int, device: TwinDevice, values: object, broken: Broken | None = None, **properties: PropertyValue
+    number: int, device: FakeDevice, values: object, broken: Broken | None = None, **properties: PropertyValue
 ) -> ReplicatedDisk:
     """Return the resource of a node, with the twin instead of the kernel."""
     kinds = {
@@ -104,7 +104,7 @@ def disk_on(
 class Node:
     """A machine. Only `device`, and the two values that a resource host writes to its disk, survive `restart`."""
 
-    def __init__(self, number: int, database: Database, device: TwinDevice, broken: Broken | None) -> None:
+    def __init__(self, number: int, database: Database, device: FakeDevice, broken: Broken | None) -> None:
         self.number, self.database, self.device, self._broken = number, database, device, broken
         self.is_on, self.is_paused, self.is_cut_off = True, False, False
         self.incarnation, self._sealed, self._is_complete = -1, 0, False

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from quorate.core.replication.choice import answers, missing_answers, newest, with_new_primary, without_given_up
 from quorate.model.resources.replication import DurabilityRecord, Setting
 from simulator.replicated_disk.broken import Broken
-from simulator.replicated_disk.kernel import Disk, TwinDevice, Write
+from simulator.replicated_disk.kernel import Disk, FakeDevice, Write
 from simulator.replicated_disk.node import POLICY, Database, Node, with_phase
 
 FAULTS, CALM_STEPS = 12, 20_000
@@ -33,7 +33,7 @@ class World:
         self.story: list[str] = []
         self.choices = self.equal_starts = 0
         self._is_cut = self._disk_has_failed = self._is_failure_unnoted = False
-        devices = {n: TwinDevice(broken, functools.partial(self._acknowledged, n)) for n in (1, 2)}
+        devices = {n: FakeDevice(broken, functools.partial(self._acknowledged, n)) for n in (1, 2)}
         devices[1].peer, devices[2].peer = devices[2], devices[1]
         self.nodes = {n: Node(n, self.database, device, broken) for n, device in devices.items()}
 
