@@ -28,7 +28,7 @@ def plug(disk: OpenDisk, cables: tuple[bool, ...]) -> None:
         path.is_plugged = is_plugged
 
 
-class Story:
+class Scenario:
     """An owner that has taken the disk and raised its beat with some cables, and has other cables now."""
 
     def __init__(self, kind: Kind, cables: tuple[tuple[bool, ...], ...], beat: int) -> None:
@@ -71,30 +71,30 @@ class Story:
         return next(steps) > step
 
 
-def stories(kind: Kind) -> Iterator[Story]:
+def scenarios(kind: Kind) -> Iterator[Scenario]:
     """Yield every story after its end. A beat of 0 is a data disk, and 1 is a quorum disk."""
     for cables, beat, former_waits in itertools.product(itertools.product(CABLES, repeat=3), (0, 1), (True, False)):
         if not cables[0][0] or cables[0][1] < cables[0][2]:  # the others only have the paths in another order
             continue
         for step in itertools.count():
-            story = Story(kind, cables, beat)
+            scenario = Scenario(kind, cables, beat)
             if former_waits:
-                was_interrupted = story.interrupt(story.former, story.renew, step, story.take)
+                was_interrupted = scenario.interrupt(scenario.former, scenario.renew, step, scenario.take)
             else:
-                was_interrupted = story.interrupt(story.new, story.take, step, story.renew)
+                was_interrupted = scenario.interrupt(scenario.new, scenario.take, step, scenario.renew)
             if not was_interrupted:
                 break
-            yield story
+            yield scenario
 
 
 @pytest.mark.slow
 def test_former_owner_never_writes_after_a_takeover_and_the_new_owner_does() -> None:
     taken = 0
-    for story in stories(SharedDisk):
-        assert not story.has_written
-        assert story.is_taken or story.beat, "only a holder that raises its beat can keep the disk"
-        assert story.new.writes() == {True} or not story.is_taken
-        taken += story.is_taken
+    for scenario in scenarios(SharedDisk):
+        assert not scenario.has_written
+        assert scenario.is_taken or scenario.beat, "only a holder that raises its beat can keep the disk"
+        assert scenario.new.writes() == {True} or not scenario.is_taken
+        taken += scenario.is_taken
     assert taken > 1000
 
 
@@ -123,7 +123,7 @@ class LooksOnlyBeforeItRegisters(SharedDisk):
 
 @pytest.mark.parametrize("broken", [LeavesOtherKeys, RegistersPathsInUse, LooksOnlyBeforeItRegisters])
 def test_former_owner_writes_if_one_of_the_three_rules_is_broken(broken: Kind) -> None:
-    assert any(story.has_written for story in stories(broken))
+    assert any(scenario.has_written for scenario in scenarios(broken))
 
 
 def test_path_gets_no_key_and_the_owner_keeps_the_disk_if_multipathd_does_not_answer() -> None:

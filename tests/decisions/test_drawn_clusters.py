@@ -110,7 +110,7 @@ KINDS = (
 
 
 @st.composite
-def stories(draw: st.DrawFn) -> list[str]:
+def scenarios(draw: st.DrawFn) -> list[str]:
     count = draw(st.integers(2, 3))
     node, group = st.integers(1, count).map("n{}".format), st.sampled_from(GROUPS)
     roomy = draw(st.booleans())
@@ -151,10 +151,10 @@ def cured(stage: Checked, nodes: Iterable[int]) -> None:
     stage.go("7 h pass")
 
 
-@given(stories())
-def test_after_random_events_no_placement_rule_is_broken_and_groups_run_if_possible(story: list[str]) -> None:
+@given(scenarios())
+def test_after_random_events_no_placement_rule_is_broken_and_groups_run_if_possible(simulated: list[str]) -> None:
     stage = Checked()
-    for line in story:
+    for line in simulated:
         if plausible(stage, line):
             stage.go(line)
     stage.check_words()

@@ -11,7 +11,7 @@ from simulator.broken_rules.rules import BrokenRule
 from simulator.random_cluster import draw, draw_with_silences
 from simulator.recovery.episodes import run_episodes
 from simulator.run import run
-from simulator.stories.stories import STORIES, Story
+from simulator.stories.stories import SCENARIOS, Scenario
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
@@ -46,7 +46,7 @@ FROM_SILENCES = {
 FROM_EPISODES = {BrokenRule.HEARD_MEANS_WORKING: 0, BrokenRule.WAIT_WITHOUT_EXIT: 32}
 """The same for the rules without which groups stay down."""
 
-FROM_STORIES = tuple((story, rule) for story in STORIES for rule in story.catches)
+FROM_SCENARIOS = tuple((scenario, rule) for scenario in SCENARIOS for rule in scenario.catches)
 
 
 @pytest.mark.timeout(300)
@@ -70,14 +70,14 @@ def test_checker_of_promise_6_notices_a_broken_rule_with_random_seeds(rule: Brok
     assert not run_episodes(caught.seed).problem
 
 
-@pytest.mark.parametrize(("story", "rule"), FROM_STORIES, ids=lambda value: value.name)
-def test_checkers_notice_a_broken_rule_in_its_story(story: Story, rule: BrokenRule) -> None:
-    problem = story.run(broken_rule=rule).problem
-    print(f"{rule.description}: caught by the story {story.name!r}: {problem}")
+@pytest.mark.parametrize(("simulated", "rule"), FROM_SCENARIOS, ids=lambda value: value.name)
+def test_checkers_notice_a_broken_rule_in_its_scenario(simulated: Scenario, rule: BrokenRule) -> None:
+    problem = simulated.run(broken_rule=rule).problem
+    print(f"{rule.description}: caught by the story {simulated.name!r}: {problem}")
     assert problem
 
 
 def test_every_rule_can_be_broken_and_every_broken_rule_has_a_test() -> None:
-    caught = {*FROM_SEEDS, *FROM_SILENCES, *FROM_EPISODES, *(rule for _, rule in FROM_STORIES)}
+    caught = {*FROM_SEEDS, *FROM_SILENCES, *FROM_EPISODES, *(rule for _, rule in FROM_SCENARIOS)}
     assert caught == set(BrokenRule)
     assert {int(rule.description.partition(":")[0]) for rule in caught} >= set(range(1, 18))

@@ -10,17 +10,17 @@ from in_soak import first
 from simulator.broken_rules.rules import BrokenRule
 from simulator.options import Options
 from simulator.stories import proof_scripts
-from simulator.stories.stories import BASE, Story
+from simulator.stories.stories import BASE, Scenario
 
 from quorate.core.authority.timings import FAST
 from quorate.model.base import replace
 
 
-def suspended(seed: int) -> Story:
+def suspended(seed: int) -> Scenario:
     options: Options = replace(BASE, seed=seed, timings=FAST, nodes=3 + seed % 3, required_proof="fenced")
     # The run is judged when recovery is due; nothing fails after that.
     options = replace(options, end_s=options.quiet_after_s + options.recovery_limit_s + 1.0)
-    return Story(f"suspended {seed}", options, proof_scripts.suspended)
+    return Scenario(f"suspended {seed}", options, proof_scripts.suspended)
 
 
 @pytest.mark.slow

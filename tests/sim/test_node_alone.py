@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from simulator.options import Fault, FaultKind
-from simulator.run import run_story
+from simulator.run import run_scenario
 from simulator.stories.stories import BASE
 from simulator.world import World
 
@@ -33,7 +33,9 @@ def watch_lease(world: World, left_s: list[float], *times: float) -> None:
 def test_survivor_of_a_pair_keeps_its_lease_and_shortens_it_when_the_other_is_back(restart: FaultKind) -> None:
     restarts = (Fault(at_s, restart, (1,), 2.5) for at_s in (13.0, 18.0, 23.0))
     faults, left_s = (Fault(9.0, "power_off", (2,)), *restarts, Fault(28.0, "power_on", (2,))), list[float]()
-    result = run_story(replace(PAIR, faults=faults), lambda world: watch_lease(world, left_s, 27.9, 39.9), trace=False)
+    result = run_scenario(
+        replace(PAIR, faults=faults), lambda world: watch_lease(world, left_s, 27.9, 39.9), trace=False
+    )
     assert result.problem == ""
     assert left_s[0] > PAIR.timings.lease_s >= left_s[1]
 
@@ -47,4 +49,4 @@ def test_node_that_returns_waits_for_the_long_lease_of_a_survivor_that_is_cut_of
         Fault(cut_at_s, "cut_store", (1,), 12.0),
         Fault(32.0, "heal"),
     )
-    assert run_story(replace(PAIR, faults=faults), None, trace=False).problem == ""
+    assert run_scenario(replace(PAIR, faults=faults), None, trace=False).problem == ""

@@ -8,7 +8,7 @@ import pytest
 from simulator.options import Options
 from simulator.random_cluster import draw_with_storage, draw_with_witness
 from simulator.run import judge, replay_command, run
-from simulator.stories.storage_stories import STORAGE_STORIES, StorageStory
+from simulator.stories.storage_stories import STORAGE_SCENARIOS, StorageScenario
 from simulator.world import World
 
 from quorate.model import keys
@@ -22,10 +22,10 @@ SEEDS = range(7, 48, 8)
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.parametrize("story", STORAGE_STORIES, ids=lambda story: story.name)
+@pytest.mark.parametrize("simulated", STORAGE_SCENARIOS, ids=lambda scenario: scenario.name)
 @pytest.mark.conformance("QU-03", "QU-04", "QU-06", "QU-29", "CF-07", "CF-08")
-def test_every_guarantee_holds_in_each_story_with_a_quorum_storage(story: StorageStory) -> None:
-    assert story.run().problem == ""
+def test_every_guarantee_holds_in_each_scenario_with_a_quorum_storage(simulated: StorageScenario) -> None:
+    assert simulated.run().problem == ""
 
 
 @pytest.mark.conformance("QU-11")
@@ -54,9 +54,9 @@ def test_groups_run_on_while_the_quorum_resource_loses_its_vote_and_gets_it_agai
     assert judge(world) == ""
 
 
-@pytest.mark.parametrize("story", [s for s in STORAGE_STORIES if s.uncounted], ids=lambda story: story.name)
-def test_checkers_notice_if_the_vote_of_the_quorum_storage_is_not_counted(story: StorageStory) -> None:
-    assert story.run(counted=False).problem
+@pytest.mark.parametrize("simulated", [s for s in STORAGE_SCENARIOS if s.uncounted], ids=lambda scenario: scenario.name)
+def test_checkers_notice_if_the_vote_of_the_quorum_storage_is_not_counted(simulated: StorageScenario) -> None:
+    assert simulated.run(counted=False).problem
 
 
 @pytest.mark.timeout(300)

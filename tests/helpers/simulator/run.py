@@ -41,7 +41,7 @@ def run(options: Options, *, trace: bool = False) -> Result:
     return Result(options.seed, problem, world.counts, world.now, spent, tuple(world.timeline.log))
 
 
-def run_story(options: Options, script: Callable[[World], None] | None, *, trace: bool) -> Result:
+def run_scenario(options: Options, script: Callable[[World], None] | None, *, trace: bool) -> Result:
     """Run a simulated cluster with a script, and judge the run.
 
     A failed assertion of the script is a problem, too.

@@ -30,7 +30,7 @@ class World:
         self._chance, self._numbers = random.Random(seed), itertools.count(1)
         self.database = Database()
         self.acknowledged: set[int] = set()
-        self.story: list[str] = []
+        self.scenario: list[str] = []
         self.choices = self.equal_starts = 0
         self._is_cut = self._disk_has_failed = self._is_failure_unnoted = False
         devices = {n: FakeDevice(broken, functools.partial(self._acknowledged, n)) for n in (1, 2)}
@@ -50,7 +50,7 @@ class World:
                     self.recover()
                 self.steps(self._chance.choice((0, 3, 10, 30, 100, 300)))
                 fault, node = self._chance.choice(chosen), self.nodes[self._chance.choice((1, 2))]
-                self.story.append(f"{fault.__name__} {node.number}")
+                self.scenario.append(f"{fault.__name__} {node.number}")
                 fault(node)
             self.recover()
         finally:
@@ -59,7 +59,7 @@ class World:
 
     def recover(self) -> None:
         """End all faults, and wait until the primary relies on its standby again."""
-        self.story.append("recover")
+        self.scenario.append("recover")
         self._is_cut = False
         for node in self.nodes.values():
             node.is_on, node.is_paused, node.is_cut_off, node.device.disk.fails = True, False, False, False
@@ -68,7 +68,7 @@ class World:
             if self._is_healthy:
                 self._disk_has_failed = self._is_failure_unnoted = False
                 return
-        raise Violation(f"a person must act: {self.story} {self.database}")
+        raise Violation(f"a person must act: {self.scenario} {self.database}")
 
     @property
     def _is_healthy(self) -> bool:
@@ -113,7 +113,7 @@ class World:
             device.copy()
             status, is_quiet = device.status(), device.write is None and device.peer.write is None
             if status and status.is_in_sync and is_quiet and device.disk.blocks != device.peer.disk.blocks:
-                raise Violation(f"the disks are in sync, but differ: {self.story}")
+                raise Violation(f"the disks are in sync, but differ: {self.scenario}")
 
     def _coordinate(self) -> None:
         database = self.database
@@ -204,7 +204,7 @@ class World:
         self.acknowledged.add(number)
         is_recorded = any(one.primary == writer and not one.setting.copies for one in self.database.record.durability)
         if number not in self.nodes[3 - writer].device.disk.blocks and not is_recorded and not self._disk_has_failed:
-            raise Violation(f"node {writer} has acknowledged write {number} alone, without a record: {self.story}")
+            raise Violation(f"node {writer} has acknowledged write {number} alone, without a record: {self.scenario}")
         for node in self.nodes.values():
             self._check_primary(node)
 
@@ -213,4 +213,4 @@ class World:
         device = node.device
         is_primary = node.in_force is not None and device.has_disk and node.owns(self.database.assignment)
         if is_primary and (lost := self.acknowledged - device.disk.blocks):
-            raise Violation(f"the primary on node {node.number} lacks the writes {sorted(lost)}: {self.story}")
+            raise Violation(f"the primary on node {node.number} lacks the writes {sorted(lost)}: {self.scenario}")

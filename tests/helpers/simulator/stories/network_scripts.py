@@ -12,14 +12,14 @@ from quorate.model.base import decode
 from quorate.model.membership import MemberRecord
 from simulator.world import World
 
-WHOLE_STORY_S = 1000.0
+WHOLE_SCENARIO_S = 1000.0
 """A time in seconds that is longer than any story, so that affected nodes count as affected to the end."""
 
 
 def affect(world: World, victims: Iterable[int]) -> None:
     """Record that the following faults may cost the nodes in `victims` their resources, but no other nodes."""
     affected = tuple(victims)
-    world.troubles.affect(affected, WHOLE_STORY_S)
+    world.troubles.affect(affected, WHOLE_SCENARIO_S)
     _stay_cut(world, affected)
 
 

@@ -13,7 +13,7 @@ from quorate.core.authority.lease_alone import ALONE_LEASE_S
 from quorate.core.authority.timings import FAST
 from quorate.model.base import LocalValue, replace
 from simulator.options import Options, recovery_bound_s
-from simulator.run import Result, run_story
+from simulator.run import Result, run_scenario
 from simulator.stories.scripts import cut, leave
 from simulator.world import World
 
@@ -22,7 +22,7 @@ EXTRA_S = 1.0
 resources."""
 
 
-class StorageStory(LocalValue):
+class StorageScenario(LocalValue):
     """Describes one story: the simulated cluster, and the script that injects the faults."""
 
     name: str
@@ -32,7 +32,7 @@ class StorageStory(LocalValue):
 
     def run(self, *, counted: bool = True, trace: bool = False) -> Result:
         """Run the story. If `counted` is False, the records do not count the quorum resource's vote."""
-        return run_story(replace(self.options, storage_counted=counted), self.script, trace=trace)
+        return run_scenario(replace(self.options, storage_counted=counted), self.script, trace=trace)
 
 
 def holder(world: World) -> int:
@@ -215,33 +215,35 @@ def witness_split(world: World) -> None:
 
 BASE = Options(seed=0, nodes=2, groups=3, end_s=40.0, quiet_after_s=22.0, drift=0.01, timings=FAST, storage="lock")
 
-STORAGE_STORIES: tuple[StorageStory, ...] = (
-    StorageStory("the node that controls the storage loses power", replace(BASE, seed=31), holder_dies),
-    StorageStory(
+STORAGE_SCENARIOS: tuple[StorageScenario, ...] = (
+    StorageScenario("the node that controls the storage loses power", replace(BASE, seed=31), holder_dies),
+    StorageScenario(
         "the node that controls a storage without locks loses power",
         replace(BASE, seed=32, storage="claim"),
         holder_dies,
     ),
-    StorageStory(
+    StorageScenario(
         "both nodes lose power, and the one with older data starts first",
         replace(BASE, seed=33, group_wait_delay_s=0),  # the story is shorter than the wait for the other node
         older_data_starts_first,
     ),
-    StorageStory("the storage fails, and works again", replace(BASE, seed=34, nothing_ends=True), storage_away),
-    StorageStory("the sentinel of the coordinator is paused", replace(BASE, seed=37), sentinel_is_paused),
-    StorageStory("the connection between two nodes is cut", replace(BASE, seed=35), split),
-    StorageStory(
+    StorageScenario("the storage fails, and works again", replace(BASE, seed=34, nothing_ends=True), storage_away),
+    StorageScenario("the sentinel of the coordinator is paused", replace(BASE, seed=37), sentinel_is_paused),
+    StorageScenario("the connection between two nodes is cut", replace(BASE, seed=35), split),
+    StorageScenario(
         "one of two nodes with a witness host loses power",
         replace(BASE, seed=38, storage="witness"),
         witness_owner_dies,
     ),
-    StorageStory("the witness host fails", replace(BASE, seed=39, storage="witness", nothing_ends=True), witness_away),
-    StorageStory(
+    StorageScenario(
+        "the witness host fails", replace(BASE, seed=39, storage="witness", nothing_ends=True), witness_away
+    ),
+    StorageScenario(
         "the connection between two nodes with a witness host is cut",
         replace(BASE, seed=40, storage="witness"),
         witness_split,
     ),
-    StorageStory(
+    StorageScenario(
         "nodes that were down take the storage from those that are up",
         replace(BASE, seed=36, nodes=4, group_wait_delay_s=0),  # the story is shorter than the wait for the other side
         nodes_that_left_take_the_storage,
