@@ -56,7 +56,7 @@ class TypesInMemory:
     def read_code(self, type_name: str, code: str) -> str:
         return self.why_unusable(type_name)
 
-    def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> None:
+    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> None:
         self.why_unusable(type_name)
 
     def names(self) -> tuple[str, ...]:
@@ -226,6 +226,6 @@ async def test_only_an_administrator_gives_code_or_values_to_a_type(rest: Rest, 
     types = rest.world.types = TypesInMemory()
     limited = context_for(Caller(name="ben", role=role), rest.world).types
     answer = limited.read_code("with_code", "print()")
-    assert limited.objection("with_values", "site", {}) is None
+    assert limited.violation("with_values", "site", {}) is None
     assert types.loaded == ({"with_code", "with_values"} if role is Role.ADMINISTRATOR else set())
     assert ("only an administrator" in str(answer)) == (role is Role.OPERATOR)

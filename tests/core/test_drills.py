@@ -6,7 +6,16 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.decision_time import DecisionTime
-from quorate.core.drills import LIMIT_S, Ending, drained, ending_of, objections, resumed, scheduled_node, with_result
+from quorate.core.drills import (
+    LIMIT_S,
+    Ending,
+    drained,
+    drill_violations,
+    ending_of,
+    resumed,
+    scheduled_node,
+    with_result,
+)
 from quorate.core.incidents.interruptions import EndedInterruption
 from quorate.model import keys
 from quorate.model.availability import Interruption
@@ -37,7 +46,8 @@ def cluster() -> Cluster:
 
 def against(cluster: Cluster, kind: DrillKind = "drain") -> list[str]:
     return [
-        one.code for one in objections(cluster.view, replace(DRAIN, kind=kind, resource="r"), DecisionTime(BEGAN_S))
+        one.code
+        for one in drill_violations(cluster.view, replace(DRAIN, kind=kind, resource="r"), DecisionTime(BEGAN_S))
     ]
 
 

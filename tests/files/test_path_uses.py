@@ -143,7 +143,7 @@ def test_change_warns_about_the_paths_that_root_would_use(
     values = complete_properties(manifest, {name: placed(value) for name, value in given.items()})
     assert [check.property for check in path_checks(manifest.properties, values) if not check.passed] == unsafe
     apply_warns = bool(set(unsafe) - {"mount_point", "working_folder"})
-    assert (InstalledTypes().objection(kind, "name", values) is not None) == apply_warns
+    assert (InstalledTypes().violation(kind, "name", values) is not None) == apply_warns
 
 
 @pytest.mark.root

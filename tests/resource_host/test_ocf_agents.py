@@ -157,9 +157,9 @@ def test_unknown_agent_is_refused_if_it_talks_to_its_other_copies() -> None:
     assert agent_refusal("own", {"start", "promote", "notify"})
     assert not agent_refusal("own", {"start", "promote"})
     kind = agent_type("ocf:heartbeat:pgsql")
-    objection = kind.objection("db", {"rep_mode": "sync"})
-    assert objection is not None
-    assert "needs instances on several nodes" in objection.reason
+    violation = kind.validate("db", {"rep_mode": "sync"})
+    assert violation is not None
+    assert "needs instances on several nodes" in violation.reason
 
 
 # ---------------------------------------------------------------- real agents

@@ -41,7 +41,7 @@ def active_drill(view: ClusterView) -> Drill | None:
     return next((known.record for _, known in sorted(view.drills.items()) if known.record.state in ACTIVE), None)
 
 
-def objections(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> list[Problem]:
+def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> list[Problem]:
     """Return every reason why a drill may not begin now. This can take a second in a large cluster."""
     other = active_drill(view)
     found = [] if other is None or other.id == drill.id else [error("drill_under_way", where="drill", id=other.id)]
@@ -69,7 +69,7 @@ def objections(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> 
         if not spec.restart_action or restarts >= spec.restart_threshold:
             found.append(error("drill_without_restart", where="drill", resource=view.resource_name(spec)))
     if drill.kind in {"kill", "isolate"}:
-        found += _node_failure_objections(view, drill, name, decision_time.wall_s)
+        found += _node_failure_violations(view, drill, name, decision_time.wall_s)
         moved = (step.group for step in loss.moved if any(why.code == "commits_wait_afterwards" for why in step.delays))
         if waiting := sorted(view.groups[group].record.name for group in (*loss.commits_wait, *moved)):
             found.append(error("drill_stops_commits", where="drill", node=name, groups=", ".join(waiting)))
@@ -105,7 +105,7 @@ def _not_ready(view: ClusterView, node: int, wall_s: float, drilled: int = 0) ->
     return f"{node_name(view, node)} is suspected to have failed" if is_suspected else None
 
 
-def _node_failure_objections(view: ClusterView, drill: Drill, name: str, wall_s: float) -> list[Problem]:
+def _node_failure_violations(view: ClusterView, drill: Drill, name: str, wall_s: float) -> list[Problem]:
     found = []
     if is_near_quarantine(view, drill.node, wall_s):
         found.append(error("drill_after_failures", where="drill", node=name))

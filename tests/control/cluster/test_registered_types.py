@@ -272,4 +272,4 @@ async def test_node_without_a_catalogue_knows_no_type_and_registers_none(cluster
     (problem,) = await problems_of(cluster, run(cluster, register(CODE)))
     assert "this node has no resource type own" in problem.what
     assert (NO_TYPES.find("ip_address"), NO_TYPES.names(), NO_TYPES.search("")) == (None, (), ())
-    assert NO_TYPES.objection("ip_address", "address", {}) is None
+    assert NO_TYPES.violation("ip_address", "address", {}) is None

@@ -321,7 +321,7 @@ class _Single:
     def read_code(self, type_name: str, code: str) -> str:
         return self.why_unusable(type_name)
 
-    def objection(self, type_name: str, name: str, values: object) -> None: ...
+    def violation(self, type_name: str, name: str, values: object) -> None: ...
 
     def search(self, text: str) -> tuple[str, ...]:
         return tuple(name for name in self.names() if text in name)

@@ -9,7 +9,7 @@ from quorate.control.queries.cluster_metrics import cluster_metrics
 from quorate.control.queries.explain import now
 from quorate.control.queries.forecast import forecast, node_loss
 from quorate.control.queries.status import cluster_status
-from quorate.core.drills import objections
+from quorate.core.drills import drill_violations
 from quorate.core.explain.replicas import copying_nodes, describe_replicas
 from quorate.model import keys
 from quorate.model.drills import Drill
@@ -113,7 +113,7 @@ async def test_drill_may_not_kill_a_node_without_which_commits_would_wait(world:
         await database.reports(node, position=(1, 9), highest=(1, 9))
     for node in (1, 2, 3):
         drill = Drill(id="01A", kind="kill", node=node, author="ann", requested_s=0, state="running")
-        codes = [problem.code for problem in objections(world.view, drill, now(world))]
+        codes = [problem.code for problem in drill_violations(world.view, drill, now(world))]
         assert ("drill_stops_commits" in codes) == (node != 3), (node, codes)
 
 

@@ -25,7 +25,7 @@ from quorate.core.forecast.losses import loss_of
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.forecast.simulate import predict
 from quorate.core.group_run.probation import on_probation
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
 from quorate.core.replication.adoption import Adopt
@@ -398,7 +398,7 @@ def test_only_the_preferred_nodes_have_a_replica_if_the_number_is_limited() -> N
     cluster.change(standbys=1)
     cluster.run()
     assert cluster.replicas.keys() == {1, 2}
-    refused = objection(cluster.view, cluster.view.groups["g"].record, 3)
+    refused = placement_violation(cluster.view, cluster.view.groups["g"].record, 3)
     assert refused == Reason(code="no_replica", node=3, subject="r")
     (step,) = steps_to_accept_group(PlacementState(cluster.view), cluster.view.groups["g"].record, (refused,))
     assert step.endswith("quorate resource set 'g/r' --standbys NUMBER")
@@ -430,8 +430,8 @@ def test_group_does_not_move_to_a_node_with_an_incomplete_replica() -> None:
     cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True))
     cluster.run()
     group = cluster.view.groups["g"].record
-    assert objection(cluster.view, group, 2) == Reason(code="replica_incomplete", node=2, subject="r")
-    assert objection(cluster.view, group, 3) is None
+    assert placement_violation(cluster.view, group, 2) == Reason(code="replica_incomplete", node=2, subject="r")
+    assert placement_violation(cluster.view, group, 3) is None
 
 
 def test_group_of_readers_runs_where_a_replica_is_and_leaves_the_primary() -> None:
@@ -440,7 +440,7 @@ def test_group_of_readers_runs_where_a_replica_is_and_leaves_the_primary() -> No
     cluster.put(keys.INTENT_GROUP + "readers", GroupIntent(persistent_state=True))
     readers = cluster.view.groups["readers"].record
     missing = Reason(code="no_replica_to_read", node=2, subject="G")
-    assert objection(cluster.view, readers, 2) == missing
+    assert placement_violation(cluster.view, readers, 2) == missing
     cluster.run()
     placed = [cluster.view.assignments[group].record.owner for group in ("g", "readers")]
     assert placed == [1, 2]
@@ -487,8 +487,8 @@ def test_planned_move_waits_until_the_replica_has_caught_up() -> None:
     record, group = cluster.view.replication["r"].record, cluster.view.groups["g"].record
     behind = replace(record.durability[-1], setting=Setting(members=(2,), copies=1))
     cluster.put(keys.REPLICATION + "r", replace(record, durability=(behind,)))
-    assert objection(cluster.view, group, 2) is None
-    assert objection(cluster.view, group, 3) == Reason(code="replica_behind", node=3, subject="r")
+    assert placement_violation(cluster.view, group, 2) is None
+    assert placement_violation(cluster.view, group, 3) == Reason(code="replica_behind", node=3, subject="r")
 
 
 @pytest.mark.parametrize("state", ["cannot_here", "cannot_anywhere"])
@@ -526,7 +526,7 @@ def test_former_primary_need_not_catch_up_with_a_primary_that_does_not_run() -> 
     cluster.run()
     record = replace(cluster.view.replication["r"].record, durability=(any_one_of(1, 2, 3), any_one_of(3, 2)))
     cluster.put(keys.REPLICATION + "r", record)
-    assert (cluster.owner, objection(cluster.view, cluster.view.groups["g"].record, 1)) == (3, None)
+    assert (cluster.owner, placement_violation(cluster.view, cluster.view.groups["g"].record, 1)) == (3, None)
 
 
 def running(**values: object) -> ReplicatedCluster:
@@ -615,7 +615,7 @@ def test_asynchronous_replica_is_no_member_but_can_get_the_primary() -> None:
 
 def test_replica_that_is_never_primary_is_not_chosen_although_it_is_the_newest() -> None:
     cluster = running(never_primary_nodes=("n3",))
-    assert objection(cluster.view, cluster.view.groups["g"].record, 3) == Reason(
+    assert placement_violation(cluster.view, cluster.view.groups["g"].record, 3) == Reason(
         code="never_primary", node=3, subject="r"
     )
     cluster.write(5, 3)  # nobody has acknowledged these changes
@@ -678,7 +678,7 @@ def test_forecast_says_that_a_failover_waits_for_a_member_that_is_far_behind(
     cluster.now += REPORT_INTERVAL_S
     cluster.run()
     assert predicted_move(cluster) == (3, [f"the failover waits until n2 has replayed its WAL ({words})"])
-    refused = objection(cluster.view, cluster.view.groups["g"].record, 2)
+    refused = placement_violation(cluster.view, cluster.view.groups["g"].record, 2)
     assert refused == Reason(code="replica_behind", node=2, subject="r")
     cluster.change(synchronous_standbys=2)  # now n3 alone has every change
     cluster.run()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.placement.choose import Placement, objection, place
+from quorate.core.placement.choose import Placement, place, placement_violation
 from quorate.core.placement.preemption import room_for
 from quorate.core.placement.ranking import Mode
 from quorate.core.placement.state import PlacementState
@@ -88,8 +88,8 @@ def test_offline_group_is_placed_without_regard_to_affinity_and_capacity() -> No
     assert order(asked(cluster)) == [1]
     made = cluster.carry_out()
     assert (made.owner, made.phase) == (1, "run")
-    assert objection(cluster.view, cluster.view.groups["g"].record, 1) is None
-    found = objection(cluster.view, cluster.view.groups["g"].record, 1, runs=True)
+    assert placement_violation(cluster.view, cluster.view.groups["g"].record, 1) is None
+    found = placement_violation(cluster.view, cluster.view.groups["g"].record, 1, runs=True)
     assert found is not None
     assert found.code == "anti_affinity"
 
@@ -107,7 +107,7 @@ def test_group_with_enforced_anti_affinity_may_stay_on_its_own_node() -> None:
     cluster = Cluster(2)
     cluster.group(anti_affinity_class_names=("twins",), anti_affinity_enforced=True)
     cluster.assigned(1)
-    assert objection(cluster.view, cluster.view.groups["g"].record, 1) is None
+    assert placement_violation(cluster.view, cluster.view.groups["g"].record, 1) is None
 
 
 def test_anti_affinity_by_site_excludes_every_node_of_that_site() -> None:

@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.network.discovery import is_other_machine
-from quorate.core.quorum.member_rebuild import OTHER_MACHINE_S, objection_to_renewal
+from quorate.core.quorum.member_rebuild import OTHER_MACHINE_S, rebuild_obstacle
 from quorate.model import keys
 from quorate.model.nodes import NodeSpec
 from quorate.model.topology import AdapterFact, AdaptersFact, PathsFact
@@ -24,35 +24,35 @@ def cluster() -> Cluster:
     return made
 
 
-def objection(cluster: Cluster, incarnation: str = "3.a") -> str:
-    return objection_to_renewal(cluster.view, 3, incarnation, NOW_S)
+def violation(cluster: Cluster, incarnation: str = "3.a") -> str:
+    return rebuild_obstacle(cluster.view, 3, incarnation, NOW_S)
 
 
 def test_database_member_may_be_rebuilt_only_if_all_other_voters_are_up(cluster: Cluster) -> None:
-    assert objection(cluster) == ""
+    assert violation(cluster) == ""
     cluster.member(2, up=False)
-    assert objection(cluster) == "another voter is down"
+    assert violation(cluster) == "another voter is down"
 
 
 def test_copy_of_a_machine_does_not_rebuild_the_database_member_of_the_original(cluster: Cluster) -> None:
-    assert objection(cluster, incarnation="3.copy") == "this node is not up"
+    assert violation(cluster, incarnation="3.copy") == "this node is not up"
 
 
 def test_database_member_is_not_rebuilt_while_two_machines_claim_its_node(cluster: Cluster) -> None:
     cluster.put(keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a", duplicate_nodes=(3,)))
-    assert objection(cluster) == "two machines use the identity of this node"
+    assert violation(cluster) == "two machines use the identity of this node"
 
 
 def test_member_is_not_rebuilt_within_a_minute_after_another_machine_became_its_node(cluster: Cluster) -> None:
     for ago_s, allowed in ((1.0, False), (OTHER_MACHINE_S - 1.0, False), (OTHER_MACHINE_S, True)):
         fact = AdaptersFact(node=3, incarnation="3.a", other_machine_at_s=NOW_S - ago_s)
         cluster.put(keys.fact(3, "adapters"), fact)
-        assert (objection(cluster) == "") == allowed
+        assert (violation(cluster) == "") == allowed
 
 
 def test_database_member_is_not_rebuilt_before_its_node_has_reported_its_interfaces(cluster: Cluster) -> None:
     cluster.member(3, incarnation_id="b")
-    assert objection(cluster, incarnation="3.b") == "this node has not reported its network interfaces yet"
+    assert violation(cluster, incarnation="3.b") == "this node has not reported its network interfaces yet"
 
 
 def test_a_machine_without_any_of_the_former_interfaces_is_another_machine() -> None:

@@ -14,7 +14,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
@@ -210,7 +210,7 @@ def _allowed(view: ClusterView, decided: list[Assignment]) -> None:
         known, spec = view.assignments.get(made.group), view.groups[made.group].record
         may_continue = known is not None and known.record.owner == made.owner and made.phase == "run"
         if made.phase != "hold" and not may_continue:
-            assert objection(placement_state, spec, made.to or made.owner) is None, made
+            assert placement_violation(placement_state, spec, made.to or made.owner) is None, made
         placement_state.decided(spec, made)
 
 

@@ -46,7 +46,7 @@ async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
     return checks.show_checks(context, request, question, await _ask_nodes(call, question, asked))
 
 
-async def objections_to_values(
+async def check_properties(
     call: Call[Any], type_name: str, given: Mapping[str, PropertyValue], present: ResourceSpec | None
 ) -> list[Problem]:
     """Validate a new or changed resource's properties on all possible owners, if its type supports that."""
@@ -60,7 +60,7 @@ async def objections_to_values(
     return value_problems(view, manifest, answers, is_new=present is None)
 
 
-async def objections_to_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
+async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
     """Return an error for each failed preflight check of a new replica pair. Its first start writes to disks."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
@@ -96,27 +96,25 @@ async def _ask_nodes(
     return await _answers_in_time({node.node: ask(node) for node in asked}, *limits_s)
 
 
-async def objections_of_nodes(
-    call: Call[Any], new: CanRunRequest, objections: Sequence[Problem] = ()
-) -> Sequence[Problem]:
-    """Return an error if no possible owner has the new resource's systemd unit, otherwise `objections`.
+async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[Problem] = ()) -> Sequence[Problem]:
+    """Return an error if no possible owner has the new resource's systemd unit, otherwise `violations`.
 
-    `objections` lists what is missing on this node. Other nodes are queried only if something is missing here, or if
+    `violations` lists what is missing on this node. Other nodes are queried only if something is missing here, or if
     this node may not be a possible owner.
     """
     unit = unit_of(new.type)
-    if not unit or has_errors(objections) or not (objections or new.possible_owners):
-        return objections
+    if not unit or has_errors(violations) or not (violations or new.possible_owners):
+        return violations
     try:
         answer = await can_run(replace(call, body=new))
     except Refused:  # the change itself reports the invalid request
-        return objections
+        return violations
     nowhere = {one.code: one.what for one in answer.checks if not one.passed_on and not answer.silent}
     if "unit_exists" in nowhere:
         return [error("unit_on_no_node", where="type", override="--ignore-agent", unit=unit)]
     if "unit_usable" in nowhere:
         return [error("unit_usable_on_no_node", where="type", override="--ignore-agent", found=nowhere["unit_usable"])]
-    return objections
+    return violations
 
 
 async def running_copies(call: Call[Any], new: CanRunRequest) -> Copies:

@@ -9,14 +9,14 @@ from typing import Final
 
 from quorate.api.call import Call, Command, NoInput
 from quorate.api.handlers.can_run_handlers import (
-    objections_of_nodes,
-    objections_to_disks,
-    objections_to_values,
+    check_disks,
+    check_properties,
+    check_unit,
     running_copies,
 )
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.inputs import shown_problems
-from quorate.control.configuration.apply import apply_configuration, compare_configuration, objections_of_types
+from quorate.control.configuration.apply import apply_configuration, compare_configuration, type_violations
 from quorate.control.configuration.commands import FileInput
 from quorate.control.configuration.present import desired_state, present_configuration, secret_notes
 from quorate.control.execution import wait
@@ -81,25 +81,25 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
         return await call.run_change(_use_once(Change((), (), call.made.answer)))
     context = call.context
     wanted, content = await context.workers["plans"].run(read_configuration, call.body.text)
-    objections = dict[str, Sequence[Problem]]()
+    violations = dict[str, Sequence[Problem]]()
     if not call.flag("ignore_agent"):
         view = copy_context(context).view
-        objections = await in_thread(objections_of_types, view, wanted, context.types)
+        violations = await in_thread(type_violations, view, wanted, context.types)
         for name, entry in (
             (full_name(g, n), e) for g, group in wanted.groups.items() for n, e in group.resources.items()
         ):
-            if name in objections:
+            if name in violations:
                 new = CanRunRequest(type=entry.type, possible_owners=entry.possible_owners)
                 present = find_resource(view, name, [])
                 values = {**dict.fromkeys(present.properties if present is not None else ()), **entry.properties}
-                objections[name] = [
-                    *await objections_of_nodes(call, new, objections[name]),
-                    *await objections_to_values(call, entry.type, values, present),
-                    *(() if present else await objections_to_disks(call, replace(new, properties=entry.properties))),
+                violations[name] = [
+                    *await check_unit(call, new, violations[name]),
+                    *await check_properties(call, entry.type, values, present),
+                    *(() if present else await check_disks(call, replace(new, properties=entry.properties))),
                 ]
     agents = {device.agent for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))
-    given = FileInput(wanted, not content.problems, call.body.secrets, objections, absent, await _copies(call, wanted))
+    given = FileInput(wanted, not content.problems, call.body.secrets, violations, absent, await _copies(call, wanted))
     return await _plan_and_commit(call, given, content)
 
 

@@ -6,7 +6,7 @@ from quorate.api.call import Call
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes import drills
 from quorate.core.cluster_view import ClusterView
-from quorate.core.drills import objections
+from quorate.core.drills import drill_violations
 from quorate.model.drills import Drill
 from quorate.model.problems import Problem, Refused
 from quorate.schema.changes import ChangeResponse
@@ -18,7 +18,7 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
 
     A preview shows the effects of the failure. Its warnings say why the drill would be refused now.
     """
-    found = [] if call.made is not None else await _objections(call)  # a committed drill is not checked again
+    found = [] if call.made is not None else await _check_drill(call)  # a committed drill is not checked again
     if found and not call.is_preview:
         raise Refused(found)
     return await call.run_change(
@@ -31,7 +31,7 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
     )
 
 
-async def _objections(call: Call[NewDrill]) -> list[Problem]:
+async def _check_drill(call: Call[NewDrill]) -> list[Problem]:
     """Return every reason why the drill may not start now. Runs in a worker: the forecast takes a second."""
     context = call.context
     present, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
@@ -40,4 +40,4 @@ async def _objections(call: Call[NewDrill]) -> list[Problem]:
 
 
 def _judge(view: ClusterView, drill: Drill, wall_s: float) -> list[Problem]:
-    return objections(view, drill, decision_time_at(view, wall_s, {}))
+    return drill_violations(view, drill, decision_time_at(view, wall_s, {}))

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from quorate.api.call import Call, NoInput, always_met, one_change
 from quorate.api.handlers.can_run_handlers import (
-    objections_of_nodes,
-    objections_to_disks,
-    objections_to_values,
+    check_disks,
+    check_properties,
+    check_unit,
     running_copies,
 )
 from quorate.control.cluster import registered_types
@@ -143,18 +143,18 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
     """Create a resource in a group."""
     types, new = call.context.types, call.body
     await in_thread(types.why_unusable, new.type)  # reloads the type
-    objections: Sequence[Problem] = ()
+    violations: Sequence[Problem] = ()
     if not call.flag("ignore_agent"):
-        objections = await in_thread(
-            resource_definition.objections_of_type, types, new.name, new.type, new.properties, None, new.secrets
+        violations = await in_thread(
+            resource_definition.validate_with_type, types, new.name, new.type, new.properties, None, new.secrets
         )
-        objections = await objections_of_nodes(call, question_about(new), objections)
-        objections = [*objections, *await objections_to_values(call, new.type, new.properties, None)]
-        objections = [*objections, *await objections_to_disks(call, question_about(new))]
+        violations = await check_unit(call, question_about(new), violations)
+        violations = [*violations, *await check_properties(call, new.type, new.properties, None)]
+        violations = [*violations, *await check_disks(call, question_about(new))]
     copies = await running_copies(call, question_about(new))
     return await call.run_change(
         lambda view, change_context: resource_definition.create_resource(
-            view, new, change_context, objections=objections, copies=copies
+            view, new, change_context, violations=violations, copies=copies
         ),
         always_met,
     )
@@ -163,18 +163,18 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
 @one_change
 async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
     """Change a resource's properties, dependencies or possible owners. A new health check is run immediately."""
-    view, objections = call.context.view, list[Problem]()
+    view, violations = call.context.view, list[Problem]()
     present = find_resource(view, call.name, [])
     if present is not None and call.body.properties and not call.flag("ignore_agent"):
-        objections = await in_thread(
-            resource_definition.objections_of_type,
+        violations = await in_thread(
+            resource_definition.validate_with_type,
             *(call.context.types, present.name, present.type, call.body.properties, present, call.body.secrets),
         )
-        objections += await objections_to_values(call, present.type, call.body.properties, present)
+        violations += await check_properties(call, present.type, call.body.properties, present)
     check_before = check_id_of(present) if present is not None else ""
     answer = await call.run_change(
         lambda view, change_context: resource_definition.change_resource(
-            view, call.name, call.body, change_context, objections=objections
+            view, call.name, call.body, change_context, violations=violations
         ),
         always_met,
     )
@@ -188,13 +188,13 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
 @one_change
 async def set_properties(call: Call[SetPropertiesRequest]) -> ChangeResponse:
     """Set properties of several objects atomically."""
-    objections = dict[str, list[Problem]]()
+    violations = dict[str, list[Problem]]()
     if not call.flag("ignore_agent"):
-        objections = await in_thread(several.objections_of_types, call.context.view, call.context.types, call.body)
+        violations = await in_thread(several.type_violations, call.context.view, call.context.types, call.body)
         for name, spec, given in several.changed_resources(call.context.view, call.context.types, call.body):
-            objections[name] = [*objections.get(name, ()), *await objections_to_values(call, spec.type, given, spec)]
+            violations[name] = [*violations.get(name, ()), *await check_properties(call, spec.type, given, spec)]
     return await call.run_change(
-        lambda view, change_context: several.set_properties(view, call.body, change_context, objections=objections)
+        lambda view, change_context: several.set_properties(view, call.body, change_context, violations=violations)
     )
 
 

@@ -30,7 +30,7 @@ from quorate.control.execution.names import ambiguous_name, name_taken
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.specifications import class_of, known_record, object_change, present_record
-from quorate.control.groups.resource_definition import objections_of_type
+from quorate.control.groups.resource_definition import validate_with_type
 from quorate.control.nodes import properties as node_properties
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -91,7 +91,7 @@ def compare_configuration(
     return tuple(found.values()), tuple(dict.fromkeys(commands.problems))
 
 
-def objections_of_types(view: ClusterView, wanted: Configuration, types: TypeCatalogue) -> dict[str, Sequence[Problem]]:
+def type_violations(view: ClusterView, wanted: Configuration, types: TypeCatalogue) -> dict[str, Sequence[Problem]]:
     """Have the resource types validate the properties of new and changed resources.
 
     Return the problems by `GROUP/NAME`. This can take seconds, so run it in a thread.
@@ -102,7 +102,7 @@ def objections_of_types(view: ClusterView, wanted: Configuration, types: TypeCat
         for name, entry in group.resources.items():
             present = view.member(spec.id, name) if spec is not None else None
             if present is None or entry.properties != with_node_names(view, present.properties):
-                found[full_name(group_name, name)] = objections_of_type(
+                found[full_name(group_name, name)] = validate_with_type(
                     types, name, entry.type, entry.properties, present
                 )
     return found

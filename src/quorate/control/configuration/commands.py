@@ -44,7 +44,7 @@ class FileInput(LocalValue):
     """False if parts of the file could not be parsed. Then nothing is deleted, and the run only collects problems."""
     secrets: Mapping[str, Mapping[str, tuple[str, ...]]] = {}
     """The lines of each supplied secret, by object name and secret name."""
-    objections: Mapping[str, Sequence[Problem]] = {}
+    violations: Mapping[str, Sequence[Problem]] = {}
     """The problems that resource types found in the file's properties, by `GROUP/NAME`."""
     absent_agents: frozenset[str] = frozenset()
     """The fence agents that this node does not have."""

@@ -69,9 +69,9 @@ def _exist(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
             common=settings,
             possible_owners=entry.possible_owners,
         )
-        objections, later = commands.given.objections.get(member.full_name, ()), set(entry.secrets) - secrets.keys()
+        violations, later = commands.given.violations.get(member.full_name, ()), set(entry.secrets) - secrets.keys()
         copies = commands.given.copies.get(member.full_name)
-        create = partial(resource_definition.create_resource, objections=objections, later_secrets=later, copies=copies)
+        create = partial(resource_definition.create_resource, violations=violations, later_secrets=later, copies=copies)
         is_made = commands.create(member.name, path, create, new)
         return (settings,) if is_made else None
     manifest = commands.types.find(entry.type)
@@ -102,8 +102,8 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
         possible_owners=entry.possible_owners,
         starts_after=entry.starts_after,
     )
-    objections = commands.given.objections.get(member.full_name, ())
-    commands.run(path, partial(resource_definition.change_resource, objections=objections), spec.id, request)
+    violations = commands.given.violations.get(member.full_name, ())
+    commands.run(path, partial(resource_definition.change_resource, violations=violations), spec.id, request)
     _change_checkpoints(commands, member, spec)
 
 

@@ -20,7 +20,7 @@ from quorate.model.problems import Refused, error
 from quorate.model.records import Committed, Guard, Snapshot, WatchBatch, Write
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
-from quorate.model.resources.resource_type import Manifest, Objection
+from quorate.model.resources.resource_type import Manifest, Violation
 from quorate.ports.store import Store
 
 
@@ -70,7 +70,7 @@ class _KnownTypes:
         del type_name, code
         return "only an administrator can make a node run code"
 
-    def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
+    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
         """Return None. An agent validates values as root, so it is only given an administrator's input."""
         del type_name, name, values
         return None

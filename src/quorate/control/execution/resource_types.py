@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, Protocol, TypeVar
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import Manifest, Objection
+from quorate.model.resources.resource_type import Manifest, Violation
 from quorate.runtime.threads import in_thread
 
 T = TypeVar("T")
@@ -45,7 +45,7 @@ class TypeCatalogue(Protocol):
         """
         ...
 
-    def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
+    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
         """Have a type validate these properties for the resource `name`. Return the violation, or None.
 
         This can take seconds. Call it only with values that the type's manifest allows.
@@ -82,7 +82,7 @@ class _NoTypes:
         del code
         return self.why_unusable(type_name)
 
-    def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> None:
+    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> None:
         del type_name, name, values
 
     def names(self) -> tuple[str, ...]:

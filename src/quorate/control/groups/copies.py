@@ -7,7 +7,7 @@ from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import health_of, is_copy
 from quorate.core.explain.remedies import steps_to_accept_group
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
 from quorate.model import keys
@@ -27,7 +27,7 @@ def start_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: Cha
     intent, copy = view.intent(group.id), copy_id(group.id, node.node)
     if node.node not in intent.stopped_on and health_of(view, copy) == "works":
         return no_change(ChangeResult(id=copy, name=view.group_name(copy), changed=False))
-    if copy not in view.groups and (why := objection(view, group, node.node, runs=True)) is not None:
+    if copy not in view.groups and (why := placement_violation(view, group, node.node, runs=True)) is not None:
         steps = "; ".join(steps_to_accept_group(PlacementState(view), group, [why])) or "remove this cause first"
         reason = in_words(view, why)
         raise Refused(

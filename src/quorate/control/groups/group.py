@@ -28,7 +28,7 @@ from quorate.core.copies import working_nodes
 from quorate.core.failover.failed_check import would_leave
 from quorate.core.failover.replica_answers import replica_answers
 from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
-from quorate.core.placement.choose import choose, objection
+from quorate.core.placement.choose import choose, placement_violation
 from quorate.core.placement.filters import BY_COPIES, BY_RULE, demands, rule_against
 from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
 from quorate.core.reasons import in_words, node_name
@@ -257,7 +257,7 @@ def _objection_to_owner(view: ClusterView, spec: GroupSpec, owner: int) -> Reaso
     Report that the owner is draining only if there is no other reason, because the drain can end while the group is
     still there.
     """
-    found = objection(view, spec, owner, runs=True)
+    found = placement_violation(view, spec, owner, runs=True)
     if found is None or found.code != "node_draining":
         return found
     placement_state = PlacementState(view)

@@ -19,7 +19,7 @@ from quorate.core.explain.commits import missing_after_move
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.failover.failed_check import would_leave
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
-from quorate.core.placement.choose import objection, place
+from quorate.core.placement.choose import place, placement_violation
 from quorate.core.placement.replicas import primary_runs
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
@@ -49,7 +49,9 @@ def move_group(
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     elif target is not None:
         placement_state = PlacementState(view, change_context.at_s)
-        found = objection(placement_state, spec, target.node) or would_leave(placement_state, spec, target.node)
+        found = placement_violation(placement_state, spec, target.node) or would_leave(
+            placement_state, spec, target.node
+        )
         if found is not None and not request.queue:
             reason = in_words(view, found)
             problems.append(error("node_cannot_own", where="to", group=spec.name, node=target.name, reason=reason))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import zoneinfo
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import BY_COPIES, BY_OTHERS
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
@@ -59,7 +59,7 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     has_rules = spec.demand or spec.anti_affinity_class_names or spec.affinity_enforced or spec.needs_labels
     if not has_rules or known is None or known.record.phase != "run" or not wants_online(view.intent(spec.id)):
         return []
-    found = objection(placement_state, spec, known.record.owner)
+    found = placement_violation(placement_state, spec, known.record.owner)
     if found is None or found.code not in BY_OTHERS - BY_COPIES | {"label_missing"}:
         return []
     reason = in_words(view, found)

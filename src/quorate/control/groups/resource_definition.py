@@ -75,7 +75,7 @@ _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
 }
 
 
-def objections_of_type(
+def validate_with_type(
     types: TypeCatalogue,
     name: str,
     type_name: str,
@@ -100,7 +100,7 @@ def objections_of_type(
         return []  # the type must not see invalid values, and cannot validate values without their secrets
     differs = values != general_values(values)
     values = {one.name: values.get(one.name, one.default) for one in manifest.properties}
-    found, place = types.objection(manifest.name, name, values), "properties" if values else "type"
+    found, place = types.violation(manifest.name, name, values), "properties" if values else "type"
     if found is None:
         return []
     mask = SecretMask(part for value in secret_values(manifest, given).values() for part in secret_parts(value))
@@ -122,7 +122,7 @@ def create_resource(
     request: NewResource,
     change_context: ChangeContext,
     *,
-    objections: Iterable[Problem] = (),
+    violations: Iterable[Problem] = (),
     later_secrets: Collection[str] = (),
     copies: Copies | None = None,
     stays_offline: bool = False,
@@ -132,7 +132,7 @@ def create_resource(
     `later_secrets` names secret properties whose values are set later, although the type may require them. `copies`
     says where the resource is already running. With `stays_offline`, it may have the same address as another resource.
     """
-    types, problems = change_context.types, [*name_problems(request.name, "name"), *objections]
+    types, problems = change_context.types, [*name_problems(request.name, "name"), *violations]
     group = find_group(view, request.group, problems)
     if group is not None and (holder := view.member(group.id, request.name)):
         problems.append(name_taken("resource", view.full_name(holder), "name"))
@@ -213,10 +213,10 @@ def change_resource(
     request: ResourceChange,
     change_context: ChangeContext,
     *,
-    objections: Iterable[Problem] = (),
+    violations: Iterable[Problem] = (),
 ) -> Change[ChangeResult]:
     """Change properties, dependencies or possible owners of a resource."""
-    problems = list(objections)
+    problems = list(violations)
     spec, types = require(find_resource, view, name), change_context.types
     manifest = types.find(spec.type)
     properties, secrets = dict(spec.properties), dict[str, PropertyValue]()

@@ -42,15 +42,13 @@ _COMMANDS: Final = {
 """The command that sets common properties, for each kind of object that has only common properties."""
 
 
-def objections_of_types(
-    view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest
-) -> dict[str, list[Problem]]:
+def type_violations(view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest) -> dict[str, list[Problem]]:
     """Have the resource types validate the new properties, and return the problems by resource name.
 
     This can take seconds, so run it in a thread.
     """
     return {
-        name: resource_writing.objections_of_type(types, spec.name, spec.type, given, spec)
+        name: resource_writing.validate_with_type(types, spec.name, spec.type, given, spec)
         for name, spec, given in changed_resources(view, types, request)
     }
 
@@ -75,15 +73,15 @@ def set_properties(
     request: SetPropertiesRequest,
     change_context: ChangeContext,
     *,
-    objections: Mapping[str, list[Problem]] | None = None,
+    violations: Mapping[str, list[Problem]] | None = None,
 ) -> Change[ChangeResult]:
     """Set properties of several objects atomically. Raises Refused with every problem of every object.
 
-    `objections` is the result of `objections_of_types`.
+    `violations` is the result of `type_violations`.
     """
     problems: list[Problem] = []
     warnings: list[Problem] = []
-    found = objections or {}
+    found = violations or {}
     if not request.objects:
         problems.append(error("no_object_given", where="objects"))
     combined, refusals = CombinedChange(view), 0
@@ -116,14 +114,14 @@ def set_properties(
 
 
 def _change(
-    view: ClusterView, one: ObjectPropertiesRequest, change_context: ChangeContext, objections: list[Problem]
+    view: ClusterView, one: ObjectPropertiesRequest, change_context: ChangeContext, violations: list[Problem]
 ) -> Change[ChangeResult]:
     request = PropertyChange(properties=one.properties)
     if one.kind == "cluster":
         return cluster.change_cluster(view, request, change_context)
     if one.kind == "resource":
         change = _resource(view, one, change_context.types)
-        return resource_writing.change_resource(view, one.name, change, change_context, objections=objections)
+        return resource_writing.change_resource(view, one.name, change, change_context, violations=violations)
     if one.kind not in _COMMANDS:
         raise Refused([unknown_input("class", one.kind, ("cluster", "resource", *_COMMANDS), "kind")])
     return _COMMANDS[one.kind](view, one.name, request, change_context)

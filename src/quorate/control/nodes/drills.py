@@ -58,7 +58,7 @@ def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeCont
 
 
 def preview_drill(
-    view: ClusterView, request: NewDrill, change_context: ChangeContext, objections: Iterable[Problem]
+    view: ClusterView, request: NewDrill, change_context: ChangeContext, violations: Iterable[Problem]
 ) -> Change[ChangeResult]:
     """Build a transaction with the same effects as the drill, for a preview.
 
@@ -73,7 +73,7 @@ def preview_drill(
             writes = resource_fail(view, request.target, change_context).writes
         case "kill" | "isolate":
             writes = tuple(Put(key, value) for key, value in writes_of_loss(view, {drill.node}))
-    warnings = tuple(replace(one, severity=Severity.WARNING) for one in objections)
+    warnings = tuple(replace(one, severity=Severity.WARNING) for one in violations)
     name = f"drill ({request.kind} {request.target})"
     return Change((), writes, ChangeResult(id=drill.id, name=name, warnings=warnings))
 

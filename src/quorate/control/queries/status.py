@@ -74,7 +74,7 @@ from quorate.core.membership.versions import (
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.outlook import quorum_status, storage_objection, storage_problem, voter_name
+from quorate.core.quorum.outlook import quorum_status, storage_problem, storage_vote_obstacle, voter_name
 from quorate.core.reasons import node_name
 from quorate.core.timing_advice import (
     lease_advice,
@@ -298,7 +298,7 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
     if view.forced is not None:
         return [forced_problem(view, view.forced.record)]
     light = spec.model == "light_witness"
-    why = storage_problem(view) if spec.votes or light else storage_objection(view)
+    why = storage_problem(view) if spec.votes or light else storage_vote_obstacle(view)
     if spec.model == "node_majority" or not why:
         waits = context.votes_waiting()
         return [warning("vote_change_waits", where="quorum", why=waits)] if waits else []

@@ -6,7 +6,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import copy_obstacle, health_of, working_nodes
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.copies import decide_copies
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import demands, rule_against
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
@@ -62,7 +62,7 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
             nodes.append(NodeCopy(node, copy, why, is_missing))
         elif not wants_online(intent) or node in intent.stopped_on:
             nodes.append(NodeCopy(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
-        elif (found := objection(state, group, node, runs=True)) is not None:
+        elif (found := placement_violation(state, group, node, runs=True)) is not None:
             is_missing = is_short and is_meant and node not in state.barred and found.code != "copy_starts"
             nodes.append(NodeCopy(node, "", in_words(view, found), is_missing))
         else:

@@ -38,7 +38,7 @@ from quorate.core.failover.on_hold import BY_SETTING
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
 from quorate.core.missing_types import different_versions
-from quorate.core.placement.choose import objection, place
+from quorate.core.placement.choose import place, placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_past, in_words, node_name, proof_sentence, state_words
 from quorate.core.suspend_limits import obstacle
@@ -393,7 +393,7 @@ def _explain_replicas(
 
 def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
     """Return what would help if the owner lacks something that the group needs."""
-    why = objection(placement_state, group, owner)
+    why = placement_violation(placement_state, group, owner)
     if why is None or why.code not in {"unit_missing", "type_missing", "not_possible_owner", "label_missing"}:
         return []
     placement = place(placement_state, group, "place")
@@ -574,7 +574,7 @@ def _nodes(placement_state: PlacementState, group: GroupSpec, assignment: Assign
     }
     found: list[NodeRank] = []
     for node in sorted(view.nodes.keys() | view.authority.members.keys()):
-        rank, reason = ranks.get(node, (0, objection(placement_state, group, node)))
+        rank, reason = ranks.get(node, (0, placement_violation(placement_state, group, node)))
         if rank and node != owner and reason is not None and reason.code == "by_number":
             reason = failures.get(node, reason)  # such a node is not equally good for people, nor for a failover
         words = [in_words(view, reason)] if reason is not None else []

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
 from quorate.core.failover.replica_answers import replicated_resource
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
@@ -22,7 +22,11 @@ def go_to_adopted_data(
     if known.record.adoption is not None:
         return DecisionResult(waits=(Reason(code="data_not_adopted", node=node, subject=spec.name),))
     why = Reason(code="data_adopted", node=node, subject=spec.name)
-    against = Reason(code="locked_from_moving") if group.locked_from_moving else objection(placement_state, group, node)
+    against = (
+        Reason(code="locked_from_moving")
+        if group.locked_from_moving
+        else placement_violation(placement_state, group, node)
+    )
     if against is not None:
         return DecisionResult(waits=(why, against))
     return assignment_result(stop_assignment(now, node, "data_found", (why,), decision_time), now.owner, node)

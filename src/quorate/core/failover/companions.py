@@ -16,7 +16,7 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
 from quorate.core.failover.limit import next_try_s
 from quorate.core.failover.maintenance import in_maintenance
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
@@ -41,7 +41,7 @@ def with_companions(
         node
         for node in state.able
         for other in bound
-        if objection(state, other, node) or not (is_down or _is_as_good(state, other, node, time))
+        if placement_violation(state, other, node) or not (is_down or _is_as_good(state, other, node, time))
     )
     demand = sum((Counter(other.demand) for other in bound), Counter(group.demand))
     result = leave(replace(group, affinity_enforced=False, demand=dict(demand)), closed)

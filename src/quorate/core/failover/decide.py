@@ -46,7 +46,7 @@ from quorate.core.failover.moves import (
 from quorate.core.failover.on_hold import on_hold, without_room
 from quorate.core.failover.primary import choose_before_run, choose_primary, leave_lost_data, leave_never_primary
 from quorate.core.fencing.required_proof import missing_proof
-from quorate.core.placement.choose import choose, objection
+from quorate.core.placement.choose import choose, placement_violation
 from quorate.core.placement.ranking import Mode
 from quorate.core.placement.readers import has_primary, reads_replicas
 from quorate.core.placement.state import PlacementState
@@ -131,7 +131,7 @@ def _follow_others(
     reads = reads_replicas(placement_state.view, group)
     if not (group.affinity_enforced or reads) or group.locked_from_moving:
         return None
-    found = objection(placement_state, group, now.owner)
+    found = placement_violation(placement_state, group, now.owner)
     if found is None and reads and has_primary(placement_state.view, group, now.owner):
         found = Reason(code="beside_primary", node=now.owner, subject=group.reads_from)
     if found is None or found.code not in {"companions_elsewhere", "no_replica_to_read", "beside_primary"}:
@@ -196,12 +196,12 @@ def _decide_stopping_group(
     if fact is None or not fact.stopped:
         return NO_CHANGE
     node, reasons = now.to, now.reasons
-    found = objection(placement_state, group, node)
+    found = placement_violation(placement_state, group, node)
     if found is not None:
         other, _ = choose(placement_state, group, _mode(now.cause), owner=now.owner, without=frozenset({node}))
         node = other.node if other is not None and now.cause != "moved" else now.owner
         reasons = (*reasons, found, Reason(code="destination_lost", node=node))
-        if node == now.owner and objection(placement_state, group, node) is not None and now.cause != "moved":
+        if node == now.owner and placement_violation(placement_state, group, node) is not None and now.cause != "moved":
             return without_room(placement_state, group, now, now.cause, reasons, decision_time)
     made = replace(run_assignment(view, now, node, now.cause, reasons, decision_time), returns_to=now.returns_to)
     return assignment_result(made, now.owner, node, finishes_move=move if now.cause == "moved" else None)
@@ -239,7 +239,7 @@ def _asked_to_leave(
     if not group.is_core and placement_state.drain_limit_reached(now.owner):
         return DecisionResult(waits=(why, Reason(code="drain_limit", node=now.owner)))
     to = node_intent.drain_target
-    if to and not (objection(placement_state, group, to) or would_leave(placement_state, group, to)):
+    if to and not (placement_violation(placement_state, group, to) or would_leave(placement_state, group, to)):
         chosen = Reason(code="drain_target", node=to)
     else:
         best, against = choose(placement_state, group, "move", owner=now.owner)

@@ -10,7 +10,7 @@ from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import NO_CHANGE, DecisionResult, assignment_result, incarnation_of, stop_assignment
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import BY_OTHERS, apart_conflict
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
@@ -43,7 +43,7 @@ def failback(
             break
         if node in stay or check_obstacle(placement_state.view, group, node) is not None:
             continue
-        found = objection(placement_state, group, node) or apart_conflict(placement_state, group, node)
+        found = placement_violation(placement_state, group, node) or apart_conflict(placement_state, group, node)
         if found is None:
             return _back(placement_state, group, now, node, rank, decision_time)
         if barred is None or barred.code not in BY_OTHERS:
@@ -107,7 +107,7 @@ def _after_drain(
     home = now.drained_from
     if not home or home == now.owner or not placement_state.view.node_intent(home).failback_after_drain:
         return None, None
-    found = objection(placement_state, group, home) or check_obstacle(placement_state.view, group, home)
+    found = placement_violation(placement_state, group, home) or check_obstacle(placement_state.view, group, home)
     if found is not None:
         return None, found
     made = stop_assignment(now, home, "failback", (Reason(code="drain_over", node=home),), decision_time)

@@ -13,7 +13,7 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
 from quorate.core.missing_types import missing_type
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.replicas import policy_of, possible_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import node_name
@@ -78,6 +78,6 @@ def go_to_first_data(
     why = waits_for_first_data(placement_state.view, now)
     if why is None or why.code != "data_exist" or group.locked_from_moving:
         return None
-    if (against := objection(placement_state, group, why.node)) is not None:
+    if (against := placement_violation(placement_state, group, why.node)) is not None:
         return DecisionResult(waits=(against,))
     return assignment_result(stop_assignment(now, why.node, "data_found", (why,), decision_time), now.owner, why.node)

@@ -15,7 +15,7 @@ from quorate.core.failover.on_hold import without_room
 from quorate.core.fencing.required_proof import required_level
 from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
 from quorate.core.network.discovery import timings_of
-from quorate.core.placement.choose import choose, objection
+from quorate.core.placement.choose import choose, placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
 
@@ -45,7 +45,7 @@ def after_loss(
     refusal = stays_offline(placement_state, group, cold=started) if wanted and not by_hand else None
     runs = wanted and refusal is None
     best, against = choose(placement_state, group, "failover", owner=now.owner, runs=runs)
-    back = objection(placement_state, group, now.owner, runs=runs) is None
+    back = placement_violation(placement_state, group, now.owner, runs=runs) is None
     if back and (group.preferred_owners[:1] == (now.owner,) or best is None or not wanted):
         node, reason = now.owner, Reason(code="owner_returned", node=now.owner)
     elif best is not None:

@@ -18,7 +18,7 @@ from quorate.core.failover.decision import (
 from quorate.core.failover.failed_check import would_leave
 from quorate.core.failover.limit import reason_to_leave
 from quorate.core.failover.replica_answers import replicated_resource
-from quorate.core.placement.choose import choose, objection
+from quorate.core.placement.choose import choose, placement_violation
 from quorate.core.placement.filters import BY_RULE, demands, rule_against
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
@@ -50,7 +50,7 @@ def decide_move(
     if group.locked_from_moving:
         found = Reason(code="locked_from_moving")
     elif move.to:
-        found = objection(placement_state, group, move.to) or would_leave(placement_state, group, move.to)
+        found = placement_violation(placement_state, group, move.to) or would_leave(placement_state, group, move.to)
     else:
         best, _ = choose(placement_state, group, "move", without=frozenset({now.owner}))
         found = Reason(code="nowhere_to_go") if best is None else None
@@ -81,7 +81,7 @@ def _cannot_start(placement_state: PlacementState, group: GroupSpec, now: Assign
     fact = placement_state.view.fact(now)
     if fact is not None and any(one.state not in STOPPED_STATES for one in fact.resources.values()):
         return None
-    found = objection(placement_state, group, now.owner)
+    found = placement_violation(placement_state, group, now.owner)
     return found if found is not None and found.code in BY_RULE else None
 
 
@@ -131,7 +131,7 @@ def return_after_failed_move(
     """Move a group back if it did not come online after a move that is to be rolled back on failure."""
     home = now.returns_to
     why = _failed_start(placement_state.view, now) if home and home != now.owner else None
-    if why is None or objection(placement_state, group, home) is not None:
+    if why is None or placement_violation(placement_state, group, home) is not None:
         return None
     back = stop_assignment(now, home, "returned", (why, Reason(code="returns_on_error", node=home)), decision_time)
     stay = now.no_failback_to

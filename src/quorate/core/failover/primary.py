@@ -33,7 +33,7 @@ from quorate.core.failover.replica_answers import (
     replicated_resource,
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
-from quorate.core.placement.choose import choose, objection, place
+from quorate.core.placement.choose import choose, place, placement_violation
 from quorate.core.placement.replicas import policy_of, primary_runs
 from quorate.core.placement.state import PlacementState
 from quorate.core.replication.choice import (
@@ -158,7 +158,11 @@ def _with_newest_replica(
         positions = others  # the failed primary can be the newest, although it has acknowledged nothing that they lack
     positions = positions if accepted is not None else without_given_up(found.record, positions)
     top = max(positions.values())
-    against = {node: objection(placement_state, group, node) for node, position in positions.items() if position == top}
+    against = {
+        node: placement_violation(placement_state, group, node)
+        for node, position in positions.items()
+        if position == top
+    }
     able = {node: top for node, reason in against.items() if reason is None}
     if not able:
         return DecisionResult(waits=tuple(reason for reason in against.values() if reason is not None))

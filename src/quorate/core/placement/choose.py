@@ -109,7 +109,7 @@ def _why(applied: list[Rule], able: list[int], order: list[int], rank: int) -> R
     return Reason(code="by_number", node=node)
 
 
-def objection(
+def placement_violation(
     world: ClusterView | PlacementState, group: GroupSpec, node: int, *, runs: bool | None = None
 ) -> Reason | None:
     """Return why `node` cannot own the group now; None if it can. For `runs` see `filters.demands`."""

@@ -129,7 +129,7 @@ def _is_emptied(placement_state: PlacementState, node: int) -> bool:
     return found is not None and found.code in EMPTYING_REASONS
 
 
-def capacity_objection(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
+def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason that names the capacity of which the node has too little for the group; None if it has enough."""
     for name, left in missing_capacity(placement_state, group, node).items():
         words = (
@@ -241,7 +241,7 @@ def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, a
         return found
     if asked.wanted and node not in asked.wanted:
         return Reason(code="companions_elsewhere", node=node, subject=", ".join(group.affinity_class_names))
-    return capacity_objection(placement_state, group, node) if asked.room else None
+    return capacity_violation(placement_state, group, node) if asked.room else None
 
 
 def able_nodes(

@@ -19,7 +19,7 @@ OTHER_MACHINE_S: Final = 60.0
 """If a node's previous machine still runs, other nodes notice it within this many seconds."""
 
 
-def objection_to_renewal(view: ClusterView, node: int, incarnation: str, wall_s: float) -> str:
+def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: float) -> str:
     """Return why the node must not rebuild its etcd member without an operator; an empty string if it may.
 
     `incarnation` is the incarnation of the calling machine, and `wall_s` is its wall-clock time.

@@ -22,13 +22,13 @@ def voter_name(view: ClusterView, voter: int) -> str:
     return WITNESS_HOST if view.quorum_spec.kind == "witness" else QUORUM_RESOURCE
 
 
-def storage_objection(view: ClusterView) -> str:
+def storage_vote_obstacle(view: ClusterView) -> str:
     """Return why the quorum storage must not get a vote now.
 
     The result is empty if every node that is up sees the same quorum storage.
     """
     if view.quorum_spec.kind == "witness":
-        return _witness_objection(view)
+        return _witness_vote_obstacle(view)
     if view.quorum_spec.kind in LIGHT_KINDS:
         return ""  # a light witness has no etcd member that could get a vote
     holder = view.quorum_holder()
@@ -49,7 +49,7 @@ def storage_objection(view: ClusterView) -> str:
     return ""
 
 
-def _witness_objection(view: ClusterView) -> str:
+def _witness_vote_obstacle(view: ClusterView) -> str:
     """Return why the witness host must not get a vote now; empty if at least one node reaches it.
 
     If only some nodes do not reach the witness host, its vote still helps the others.
@@ -69,9 +69,9 @@ def storage_problem(view: ClusterView) -> str:
     """Return what is wrong with a quorum storage that has a vote; an empty string if it works."""
     if view.quorum_spec.model == "light_witness":
         return light_witness_problem(view)
-    objection = storage_objection(view)
-    if objection or view.quorum_spec.kind != "witness":
-        return objection
+    violation = storage_vote_obstacle(view)
+    if violation or view.quorum_spec.kind != "witness":
+        return violation
     quorum_report = view.quorum_member_report()
     if quorum_report is not None and not quorum_report.runs:
         return f"the witness host responds, but its etcd member does not run: {quorum_report.problem}"

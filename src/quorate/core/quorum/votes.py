@@ -108,7 +108,7 @@ class VoteState(LocalValue):
     """True if the data directory of the quorum resource's member is missing on the quorum storage."""
     is_empty: bool = False
     """True if no node controls the quorum storage, and a node finds it without the claim of this cluster."""
-    objection: str = ""
+    violation: str = ""
     """Why the quorum storage must not get a vote now, for example because a node does not reach it; empty if it may."""
     record_open: str = ""
     """Why the record of a light witness may still be used; empty if it is closed.
@@ -292,8 +292,8 @@ def _bring_quorum(vote_state: VoteState) -> VoteStep | None:
         return VoteWait("no node controls the quorum storage yet, or the witness host does not respond")
     if vote_state.lacks_data:  # this report would be taken for one about the new member, which would be removed
         return VoteWait("the nodes still report the missing data of the previous member")
-    if vote_state.objection:
-        return VoteWait(vote_state.objection)
+    if vote_state.violation:
+        return VoteWait(vote_state.violation)
     if any(member.learner for member in vote_state.members) or _pending(vote_state):
         return VoteWait("another vote is being changed")
     return AddQuorumMember()

@@ -206,7 +206,7 @@ class Manifest(Value, frozen=True, kw_only=True):
         return ""
 
 
-class Objection(Value, frozen=True, kw_only=True):
+class Violation(Value, frozen=True, kw_only=True):
     """A type's own reason to reject a resource's properties, although its manifest allows them."""
 
     reason: str

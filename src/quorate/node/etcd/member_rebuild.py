@@ -10,7 +10,7 @@ import importlib
 from typing import TYPE_CHECKING, Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.core.quorum.member_rebuild import can_refill, objection_to_renewal, only_other_voter
+from quorate.core.quorum.member_rebuild import can_refill, only_other_voter, rebuild_obstacle
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
@@ -85,7 +85,7 @@ class MemberRebuild:
     async def _may_rebuild(self) -> bool:
         """Return True if nothing forbids the rebuild, and all other voters have the same data."""
         view = self._view
-        why = objection_to_renewal(
+        why = rebuild_obstacle(
             view, self._context.node, self._context.membership.incarnation, self._context.wall_time_s()
         )
         if why != self._why:

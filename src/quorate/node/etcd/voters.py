@@ -16,7 +16,7 @@ from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness_view import gives_up_vote, is_evicted_and_down, loses_member
-from quorate.core.quorum.outlook import still_lost, storage_objection
+from quorate.core.quorum.outlook import still_lost, storage_vote_obstacle
 from quorate.core.quorum.vote_of_stopping_node import gives_up_vote_when_stopping
 from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
 from quorate.model import keys
@@ -140,7 +140,7 @@ class VoterTask:
             lacks_data=storage_fact is not None and storage_fact.lacks_data,
             is_empty=not holder
             and any(one and one.code == "quorum_storage_empty" for one in map(view.quorum_fact, up)),
-            objection=storage_objection(view),
+            violation=storage_vote_obstacle(view),
             record_open=self._record_open(),
             dynamic=spec.dynamic_votes,
             lower_priority=spec.lower_priority_node,

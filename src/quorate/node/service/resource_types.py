@@ -13,7 +13,7 @@ from quorate.files.path_uses import CHANGE_LIMIT_S, REFUSED, path_refusal
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.registered_type import version_of
 from quorate.model.resources.replication import AGENT_TYPES
-from quorate.model.resources.resource_type import Manifest, Objection
+from quorate.model.resources.resource_type import Manifest, Violation
 from quorate.model.resources.units import unit_of
 from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, is_read_by_program
 from quorate.resources.loading.own_types import TypeUnusable, own_type_names, read_manifest_of_code
@@ -68,28 +68,28 @@ class InstalledTypes:
             raise TypeNotRead(type_name, code)
         return self._code_answers[key]
 
-    def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
+    def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
         """Return why a type rejects these properties, or None.
 
         This may run an OCF agent, or inspect a unit or paths.
         """
         if unit := unit_of(type_name):
-            return asyncio.run(_objection_to_unit(unit))
+            return asyncio.run(_unit_violation(unit))
         if type_name == "scheduled_job":
             from quorate.resources.job_schedule import schedule_problem
 
             wrong = schedule_problem(str(values.get("schedule")), str(values.get("time_zone")))
             if wrong:
-                return Objection(reason=wrong, everywhere=True)
+                return Violation(reason=wrong, everywhere=True)
         if not is_agent(type_name):
-            return _objection_to_paths(self.find(type_name), values)
+            return _path_violation(self.find(type_name), values)
         from quorate.resources.ocf.agent import OcfAgent
 
         try:
             kind = find_type(type_name)
         except UnknownType:  # reported with the type
             return None
-        return kind.objection(name, values) if issubclass(kind, OcfAgent) else None
+        return kind.validate(name, values) if issubclass(kind, OcfAgent) else None
 
     def names(self) -> tuple[str, ...]:
         """Return the names of all types, with only placeholder patterns for systemd units and OCF agents."""
@@ -106,23 +106,23 @@ class InstalledTypes:
         return tuple(name for name in names if text.casefold() in name.casefold())
 
 
-def _objection_to_paths(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> Objection | None:
+def _path_violation(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> Violation | None:
     definitions = manifest.properties if manifest is not None else ()
     refusal = asyncio.run(path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_LIMIT_S)))
-    return Objection(reason=refusal, everywhere=False) if refusal else None
+    return Violation(reason=refusal, everywhere=False) if refusal else None
 
 
-async def _objection_to_unit(unit: str) -> Objection | None:
+async def _unit_violation(unit: str) -> Violation | None:
     if not systemd.is_running():
-        return Objection(reason="systemd does not run on this node", everywhere=False)
+        return Violation(reason="systemd does not run on this node", everywhere=False)
     try:
         status, form = await systemd.examine(unit)
     except systemd.SystemdFailed as problem:
-        return Objection(reason=str(problem), everywhere=False)
+        return Violation(reason=str(problem), everywhere=False)
     if not status.exists:
-        return Objection(reason=f"this node has no systemd unit {unit}", everywhere=False)
+        return Violation(reason=f"this node has no systemd unit {unit}", everywhere=False)
     if form.fault:
-        return Objection(reason=f"{unit} {form.fault}", everywhere=False)
+        return Violation(reason=f"{unit} {form.fault}", everywhere=False)
     if form.refusal:
-        return Objection(reason=form.refusal, everywhere=True)
-    return Objection(reason=form.needs_stop, everywhere=False, only_needs_proof=True) if form.needs_stop else None
+        return Violation(reason=form.refusal, everywhere=True)
+    return Violation(reason=form.needs_stop, everywhere=False, only_needs_proof=True) if form.needs_stop else None

@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
 
-from quorate.core.placement.choose import objection
+from quorate.core.placement.choose import placement_violation
 from quorate.core.quorum.vote_of_stopping_node import gives_up_vote_when_stopping
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -153,7 +153,7 @@ class Shutdown:
             if known.record.owner != node or spec is None:
                 continue
             others = (other for other in view.authority.members if other != node)
-            if any(objection(view, spec.record, other) is None for other in others):
+            if any(placement_violation(view, spec.record, other) is None for other in others):
                 return True
         return False
 

@@ -16,8 +16,8 @@ from quorate.core.drills import (
     Ending,
     active_drill,
     drained,
+    drill_violations,
     ending_of,
-    objections,
     resumed,
     scheduled_node,
     with_result,
@@ -85,15 +85,15 @@ class DrillTask:
             duration_s = 2 * self._context.timings.takeover_bound_s + ISOLATION_RESERVE_S
             self._context.send_to_sentinel(CarryOutDrill(drill.kind, drill.resource, round(1000 * duration_s)))
 
-    async def _objections(self, drill: Drill, wall_s: float) -> str:
+    async def _violations(self, drill: Drill, wall_s: float) -> str:
         """Return why the drill must not start now, or "" if it may."""
         present = self._view.copy_with_writes(())
-        found = await in_thread(objections, present, drill, decision_time_at(present, wall_s, {}))
+        found = await in_thread(drill_violations, present, drill, decision_time_at(present, wall_s, {}))
         return "; ".join(problem.what for problem in found)
 
     async def _begin(self, drill: Drill, wall_s: float) -> None:
         known = self._view.drills[drill.id]
-        why = "somebody stopped it" if drill.stop else await self._objections(drill, wall_s)
+        why = "somebody stopped it" if drill.stop else await self._violations(drill, wall_s)
         if why:
             refused = with_result(self._view, drill, Ending("refused", why), (), wall_s)
             await self._write(known, refused)
@@ -149,7 +149,7 @@ class DrillTask:
         own = make_change_id(wall_s, os.urandom(RANDOM_BYTES))
         kind = self._view.cluster_spec.drill_kind
         drill = Drill(id=own, kind=kind, node=node, author="schedule", requested_s=wall_s)
-        why = await self._objections(drill, wall_s)
+        why = await self._violations(drill, wall_s)
         if why:
             log.info("drill", detail=f"the scheduled drill must wait: {why}")
         else:

@@ -28,7 +28,7 @@ from typing import ClassVar, Final
 
 from quorate.model.resources.agents import TYPE_PREFIX, agent_instance, agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
-from quorate.model.resources.resource_type import Manifest, Objection
+from quorate.model.resources.resource_type import Manifest, Violation
 from quorate.model.secret_rule import is_secret_name
 from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.ocf import metadata as ocf_metadata
@@ -352,7 +352,7 @@ class OcfAgent(SandboxedService):
         }
 
     @classmethod
-    def objection(cls, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
+    def validate(cls, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
         """Validate properties with the agent's `validate-all`. Return the violation, or None.
 
         Some violations apply only to this node: if the service is not installed here, another node may have it.
@@ -360,7 +360,7 @@ class OcfAgent(SandboxedService):
         parameter = REPLICATION.get(f"{cls.provider}:{cls.agent}", "")
         if values.get(parameter) not in (None, "", "none"):
             reason = f"with {parameter}, the agent needs instances on several nodes, and Quorate would run one instance"
-            return Objection(reason=reason, everywhere=True)
+            return Violation(reason=reason, everywhere=True)
         if VALIDATE not in cls.metadata.actions:
             return None
         command = (str(agent_path(cls.provider, cls.agent)), VALIDATE)
@@ -376,7 +376,7 @@ class OcfAgent(SandboxedService):
         ignored = WITHOUT_CHECK | ({2} if f"{cls.provider}:{cls.agent}" in REFUSES_DEFAULTS else set())
         if exit_code in RUNS | ignored:
             return None
-        return Objection(reason=failure_text(VALIDATE, end), everywhere=exit_code in WRONG_VALUES)
+        return Violation(reason=failure_text(VALIDATE, end), everywhere=exit_code in WRONG_VALUES)
 
 
 def require(action: str, end: CallEnd) -> None:
