@@ -87,7 +87,7 @@ def test_memory_limit_also_limits_swap_if_the_kernel_counts_swap(tmp_path: Path)
         assert (tmp_path / swap).read_text() == limit
 
 
-def test_control_group_in_use_stays_unchanged_and_the_next_name_is_used(tmp_path: Path) -> None:
+def test_cgroup_in_use_stays_unchanged_and_the_next_name_is_used(tmp_path: Path) -> None:
     parent = resources(tmp_path, "memory pids")
     (parent / "app-1/full").mkdir(parents=True)
     (parent / "app-2").mkdir()

@@ -32,7 +32,7 @@ def form(others: dict[str, dict[str, str]] | None = None, **settings: str) -> Un
 
 
 @pytest.mark.parametrize("name", ["postgresql@15-main", "nginx", "haproxy", "apache2", "mariadb", "redis-server"])
-def test_common_service_of_debian_ends_with_its_control_group(name: str) -> None:
+def test_common_service_of_debian_ends_with_its_cgroup(name: str) -> None:
     assert form_of(f"{name}.service", DEBIAN) == UnitForm(members=(f"{name}.service",))
 
 
@@ -74,7 +74,7 @@ def test_one_time_units_of_debian_need_their_stop_with_all_companions() -> None:
         ({"Type": "forking", "RemainAfterExit": "yes"}, "stays active without a process"),  # an init script
     ],
 )
-def test_unit_that_reaches_beyond_its_control_group_needs_its_stop(settings: dict[str, str], why: str) -> None:
+def test_unit_that_reaches_beyond_its_cgroup_needs_its_stop(settings: dict[str, str], why: str) -> None:
     assert form(ExecStartPre=command("/sbin/ip address show")).needs_stop == ""
     assert form(None, **settings).needs_stop.startswith(why)
 

@@ -63,7 +63,7 @@ class UnitStatus(LocalValue):
     detail: str
     result: str
     main_pid: int
-    control_group: str
+    cgroup: str
     """The unit's cgroup, relative to the cgroup root."""
     stop_has_failed: bool
     """True if the unit has failed, and a stop command failed or timed out."""
@@ -125,7 +125,7 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
         detail=found["SubState"],
         result=found["Result"],
         main_pid=int(found["MainPID"] or 0),
-        control_group=f"{_slice_group(found['Slice'] or 'system.slice')}/{name}",
+        cgroup=f"{_slice_group(found['Slice'] or 'system.slice')}/{name}",
         stop_has_failed=found["ActiveState"] == "failed" and (command_failed or found["Result"] == "timeout"),
         has_job=found["Job"] not in {"", "0"},
         text=found["StatusText"],
@@ -194,10 +194,10 @@ async def _run(words: tuple[str, ...], limit_s: float) -> str:
     return ended.output.decode(errors="replace")
 
 
-async def kill_unit(control_group: str) -> None:
+async def kill_unit(cgroup: str) -> None:
     """Kill a unit's processes until systemd has removed its cgroup. Raises OSError.
 
     One kill is not enough, because systemd can run more commands afterwards (ExecStopPost=).
     """
-    while kill_processes_in(cgroup_directory(control_group)):  # noqa: ASYNC110 - each check kills again
+    while kill_processes_in(cgroup_directory(cgroup)):  # noqa: ASYNC110 - each check kills again
         await asyncio.sleep(KILL_INTERVAL_S)

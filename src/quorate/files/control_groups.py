@@ -26,12 +26,12 @@ def unified_root() -> Path:
     return beside if (beside / "cgroup.procs").exists() else ROOT
 
 
-def cgroup_directory(control_group: str) -> Path:
+def cgroup_directory(cgroup: str) -> Path:
     """Return the directory of a cgroup, given its path relative to the cgroup root."""
-    return unified_root() / control_group.lstrip("/")
+    return unified_root() / cgroup.lstrip("/")
 
 
-def control_group_of(pid: int | str = "self") -> str:
+def cgroup_of(pid: int | str = "self") -> str:
     """Return the cgroup of a process, or "" without cgroup v2. Raises OSError if there is no such process."""
     lines = os.fsdecode(Path(f"/proc/{pid}/cgroup").read_bytes()).split("\n")  # cgroup names are user-controlled
     return next((line.removeprefix("0::") for line in lines if line.startswith("0::")), "")
@@ -40,7 +40,7 @@ def control_group_of(pid: int | str = "self") -> str:
 def cgroup_directory_of(pid: int) -> Path | None:
     """Return the cgroup directory of a process, or None if there is no such process."""
     try:
-        return cgroup_directory(control_group_of(pid))
+        return cgroup_directory(cgroup_of(pid))
     except OSError:
         return None
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.files.control_groups import control_group_of
+from quorate.files.control_groups import cgroup_of
 from quorate.model.shown_text import printable_text
 
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
@@ -57,9 +57,9 @@ def _owner(socket: str) -> str:
         if socket in open_files(pid):
             with contextlib.suppress(OSError):  # the process has just exited
                 name = Path(f"/proc/{pid}/comm").read_bytes().decode(errors="replace").strip()
-                group = control_group_of(pid)
+                group = cgroup_of(pid)
                 is_unit = group.startswith("/system.slice/") and group.endswith(".service")
-                unit = f" of {Path(group).name}" if is_unit and group != control_group_of() else ""
+                unit = f" of {Path(group).name}" if is_unit and group != cgroup_of() else ""
                 return printable_text(f"{name} (process {pid}{unit})")
     return ""
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from quorate.files.control_groups import SANDBOX_PREFIX, control_group_of
+from quorate.files.control_groups import SANDBOX_PREFIX, cgroup_of
 
 _EXITING: Final = 4
 _KERNEL_THREAD: Final = 0x200000
@@ -86,7 +86,7 @@ def is_managed(process: Process, sentinel: int) -> bool | None:
     Return None if that cannot be decided now, because a process has just exited.
     """
     try:
-        own, group = (PurePosixPath(control_group_of(pid)) for pid in (sentinel, process.pid))
+        own, group = (PurePosixPath(cgroup_of(pid)) for pid in (sentinel, process.pid))
     except OSError:
         return None
     unit = next((one for one in (own, *own.parents) if one.suffix == ".service"), None)

@@ -135,10 +135,10 @@ def permission_path(unit: str) -> Path:
     return PERMISSIONS / unit
 
 
-def allow_start(unit: str, control_group: str) -> None:
+def allow_start(unit: str, cgroup: str) -> None:
     """Allow systemd to start the unit. Raises OSError."""
     PERMISSIONS.mkdir(mode=0o755, parents=True, exist_ok=True)
-    permission_path(unit).write_text(control_group)
+    permission_path(unit).write_text(cgroup)
 
 
 def forbid_start(unit: str) -> None:
@@ -146,14 +146,14 @@ def forbid_start(unit: str) -> None:
     permission_path(unit).unlink(missing_ok=True)
 
 
-def end_unit(unit: str, control_group: str) -> int:
+def end_unit(unit: str, cgroup: str) -> int:
     """Forbid the unit, and kill its processes until systemd has removed its cgroup. Raises OSError.
 
     Return a pidfd that becomes readable once the cgroup is gone, or -1 if it does not exist. One kill is not enough,
     because systemd can run more commands afterwards (ExecStopPost=).
     """
     forbid_start(unit)
-    directory = cgroup_directory(control_group)
+    directory = cgroup_directory(cgroup)
     if not kill_processes_in(directory):
         return -1
     arguments = shell_command(_KILL_UNTIL_REMOVED, str(directory))

@@ -30,7 +30,7 @@ class ProcessHolding:
 
 
 @dataclass(frozen=True, slots=True)
-class ControlGroupHolding:
+class CgroupHandle:
     """A resource's machine sandbox, which the sentinel can kill through its cgroup directory."""
 
     folder: str
@@ -89,7 +89,7 @@ class OtherHolding:
 
 Holding = (
     ProcessHolding
-    | ControlGroupHolding
+    | CgroupHandle
     | AddressHolding
     | UnitHolding
     | FileSystemHolding
@@ -140,7 +140,7 @@ def holding_to_json(holding: Holding) -> dict[str, object]:
     match holding:
         case ProcessHolding():
             return {"kind": "process", **asdict(holding)}
-        case ControlGroupHolding():
+        case CgroupHandle():
             return {"kind": "control_group", **asdict(holding)}
         case AddressHolding():
             return {"kind": "address", **asdict(holding)}
@@ -169,9 +169,9 @@ def holding_from_json(value: object) -> Holding:
         }:
             return AddressHolding(index, address, prefix_length)
         case {"kind": "control_group", "folder": str(directory)}:
-            return ControlGroupHolding(directory)
-        case {"kind": "unit", "unit": str(unit), "control_group": str(control_group), **more}:
-            return UnitHolding(unit, control_group, more.get("may_freeze") is True)
+            return CgroupHandle(directory)
+        case {"kind": "unit", "unit": str(unit), "control_group": str(cgroup), **more}:
+            return UnitHolding(unit, cgroup, more.get("may_freeze") is True)
         case {"kind": "file_system", "device": str(device), "number": int(number)}:
             return FileSystemHolding(device, number)
         case {"kind": "network_file_system", "source": str(source)}:

@@ -85,7 +85,7 @@ def test_interrupted_creation_of_a_lab_can_be_removed_completely(
 
 
 @pytest.mark.root
-def test_a_control_group_is_removed_although_processes_still_join_it() -> None:
+def test_a_cgroup_is_removed_although_processes_still_join_it() -> None:
     """An interrupted command can have processes that just start: one of 25 interrupted labs was not removed."""
     root = cgroup.find_root()
     assert root is not None
@@ -171,7 +171,7 @@ def test_power_off_ends_with_an_error_if_a_process_cannot_be_killed(
         Blocked(tmp_path).power_off(Machine("node1", 1, ()))
 
 
-def test_unreadable_control_group_does_not_count_as_empty(tmp_path: Path) -> None:
+def test_unreadable_cgroup_does_not_count_as_empty(tmp_path: Path) -> None:
     assert cgroup.kill(tmp_path / "removed")
     (tmp_path / "cgroup.events").mkdir()  # it is there, but cannot be read
     with pytest.raises(IsADirectoryError):

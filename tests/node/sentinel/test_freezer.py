@@ -108,7 +108,7 @@ def test_group_is_killed_at_its_limit_without_a_thaw(node: Node) -> None:
     assert node.alive() == {"b"}
 
 
-def test_group_is_killed_if_its_program_is_outside_of_the_control_group(node: Node) -> None:
+def test_group_is_killed_if_its_program_is_outside_of_the_cgroup(node: Node) -> None:
     node.contain("a")
     node.suspend()
     assert node.settle() == {"a"}
@@ -139,7 +139,7 @@ def test_nothing_counts_as_frozen_if_the_resource_hosts_may_have_begun_to_end_it
         node.suspend(freeze_within_s=0.0)
 
 
-def test_nothing_counts_as_frozen_if_the_control_group_cannot_be_found(node: Node) -> None:
+def test_nothing_counts_as_frozen_if_the_cgroup_cannot_be_found(node: Node) -> None:
     node.group.rename(node.group.with_name("hidden"))
     with pytest.raises(CannotSuspend, match="another mount hides it"):
         node.suspend()
@@ -206,7 +206,7 @@ def test_processes_of_others_cause_no_work_while_the_sentinel_freezes(node: Node
 
 
 @pytest.mark.parametrize("has_many_threads", [False, True])
-def test_child_outside_of_the_control_group_ends_the_suspension(node: Node, *, has_many_threads: bool) -> None:
+def test_child_outside_of_the_cgroup_ends_the_suspension(node: Node, *, has_many_threads: bool) -> None:
     (node.group / "cgroup.procs").write_text(str(os.getpid()))  # the parent of both programs
     done = threading.Event()
     with contextlib.ExitStack() as stack:

@@ -74,7 +74,7 @@ def test_node_has_a_higher_processor_weight_than_resources_if_supported(group: P
         assert (output, place) == ("resources - node - ", f"0::/{group.name}/node"), "resources can still be frozen"
 
 
-def test_control_group_that_is_not_delegated_is_not_changed(group: Path) -> None:
+def test_cgroup_that_is_not_delegated_is_not_changed(group: Path) -> None:
     os.removexattr(group, "trusted.delegate")
     output, place = divide(group)
     assert output == f"not divided: the cgroup {group} is not delegated to this node"

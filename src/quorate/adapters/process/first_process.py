@@ -44,17 +44,17 @@ def namespaces() -> int:
     return kernel.CLONE_NEWPID | (0 if os.geteuid() == 0 else kernel.CLONE_NEWUSER)
 
 
-def make_first_process(kinds: int, control_group: str, wake: int, status: int) -> None:
+def make_first_process(kinds: int, cgroup: str, wake: int, status: int) -> None:
     """Fork the init process of a new sandbox, with the namespace flags `kinds`.
 
-    Given a `control_group` directory, the process is instead the guard of a machine sandbox (`guard_process`). `wake`
+    Given a `cgroup` directory, the process is instead the guard of a machine sandbox (`guard_process`). `wake`
     becomes its stdin, and `status` its stdout. It writes a line with its PID (0 if the fork failed), and then `ready`
     or an error message.
     """
     user, group = os.geteuid(), os.getegid()
     try:
         if kernel.fork_sibling(kinds) == 0:
-            _become_first_process(kinds, control_group, wake, status, user, group)
+            _become_first_process(kinds, cgroup, wake, status, user, group)
     except OSError as problem:
         os.write(status, f"0\n{_explain(problem, user)}\n".encode())
 
@@ -69,17 +69,17 @@ def _explain(problem: OSError, user: int) -> str:
     )
 
 
-def _become_first_process(kinds: int, control_group: str, wake: int, status: int, user: int, group: int) -> NoReturn:
+def _become_first_process(kinds: int, cgroup: str, wake: int, status: int, user: int, group: int) -> NoReturn:
     try:
         # /proc is still the resource host's, so this is the PID as the host sees it.
         os.write(status, f"{os.readlink('/proc/self')}\n".encode())  # noqa: PTH115 - fewer steps in this process
-        if not control_group:  # a guard must outlive the host
+        if not cgroup:  # a guard must outlive the host
             kernel.die_with_parent(signal.SIGKILL)
         if kinds & kernel.CLONE_NEWUSER:
             Path("/proc/self/setgroups").write_text("deny")
             Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
             Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
-        if kinds & kernel.CLONE_NEWNS and control_group:
+        if kinds & kernel.CLONE_NEWNS and cgroup:
             guard_process.hide_login_manager()
         elif kinds & kernel.CLONE_NEWNS:
             kernel.mount("none", "/proc", "none", kernel.MS_PRIVATE)  # all other mounts still propagate to the node
@@ -90,7 +90,7 @@ def _become_first_process(kinds: int, control_group: str, wake: int, status: int
         os.dup2(wake, 0)
         status = os.dup2(status, 1)
         os.closerange(3, os.sysconf("SC_OPEN_MAX"))
-        words = [guard_process.CODE, control_group] if control_group else [_CODE]
+        words = [guard_process.CODE, cgroup] if cgroup else [_CODE]
         os.execve(PERL, [PERL, "-f", "-e", *words], {})  # noqa: S606 - no shell is needed
     except OSError as problem:
         os.write(status, f"{_explain(problem, user)}\n".encode())

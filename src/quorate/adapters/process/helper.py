@@ -103,7 +103,7 @@ class _Helper:
         )
         self._sandboxes: dict[int, int] = {}
         """The pidfd of each sandbox's init process, by PID."""
-        self._control_groups: dict[int, Path] = {}
+        self._cgroups: dict[int, Path] = {}
         """The cgroup of each machine sandbox, by its guard's pidfd."""
         self._outputs: dict[int, Output] = {}
         """Where the output of each program goes, by the descriptor from which the output is read."""
@@ -137,7 +137,7 @@ class _Helper:
         left_s = lease.lease_until_s + lease.end_limit_s + SLACK_S - now_s
         if left_s > 0:
             return min(left_s, LEASE_CHECK_S)
-        for directory in self._control_groups.values():
+        for directory in self._cgroups.values():
             with contextlib.suppress(OSError):
                 kill_processes_in(directory)
         for handle in self._sandboxes.values():
@@ -159,15 +159,15 @@ class _Helper:
             os.set_inheritable(descriptor, False)
         try:
             match request:
-                case OpenSandbox(control_group):
-                    kinds = self._entrance.kinds & kernel.CLONE_NEWNS if control_group else self._entrance.kinds
-                    make_first_process(kinds, control_group, *files)
-                case AdoptSandbox(sandbox, control_group):
+                case OpenSandbox(cgroup):
+                    kinds = self._entrance.kinds & kernel.CLONE_NEWNS if cgroup else self._entrance.kinds
+                    make_first_process(kinds, cgroup, *files)
+                case AdoptSandbox(sandbox, cgroup):
                     handle = self._sandboxes[sandbox] = files.pop()
                     self._poll.register(handle, select.EPOLLIN)
-                    if control_group:
-                        self._control_groups[handle] = Path(control_group)
-                case StartProgram(sandbox) if self._sandboxes[sandbox] in self._control_groups:
+                    if cgroup:
+                        self._cgroups[handle] = Path(cgroup)
+                case StartProgram(sandbox) if self._sandboxes[sandbox] in self._cgroups:
                     start_program_on_machine(request, self._entrance, self._sandboxes[sandbox], *files)
                 case StartProgram(sandbox) if self._is_weak:
                     start_program_below_subreaper(request, self._sandboxes[sandbox], *files)
@@ -212,7 +212,7 @@ class _Helper:
     def _forget_sandbox(self, handle: int) -> None:
         self._poll.unregister(handle)
         os.close(handle)
-        if (directory := self._control_groups.pop(handle, None)) is not None:
+        if (directory := self._cgroups.pop(handle, None)) is not None:
             with contextlib.suppress(OSError):  # the host does this, too, unless it is stopped
                 kill_processes_in(directory)
         self._sandboxes = {pid: other for pid, other in self._sandboxes.items() if other != handle}

@@ -33,7 +33,7 @@ from quorate.node.sentinel.holdings import Holdings, close_handle, in_ending_ord
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.holdings import (
     AddressHolding,
-    ControlGroupHolding,
+    CgroupHandle,
     Holding,
     ProcessHolding,
     UnitHolding,
@@ -49,7 +49,7 @@ SEARCH_S: Final = 1.0
 FEW_ADDRESSES: Final = 50
 """Up to this many addresses, removing them is faster than having the address guard block them."""
 
-_PROGRAMS: Final = (ProcessHolding, ControlGroupHolding, UnitHolding)
+_PROGRAMS: Final = (ProcessHolding, CgroupHandle, UnitHolding)
 
 
 class CannotSuspend(OSError):
@@ -175,7 +175,7 @@ class Freezer:
                 return True
             case ProcessHolding(pid=pid):
                 return pid in inside or not self._runs_outside(pid)
-            case ControlGroupHolding(folder=directory):
+            case CgroupHandle(folder=directory):
                 return Path(directory).is_relative_to(self._group)
             case UnitHolding(unit=unit, may_freeze=True):
                 if permission_path(unit).exists():

@@ -37,7 +37,7 @@ from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.holdings import (
     AddressHolding,
     BadHoldingMessage,
-    ControlGroupHolding,
+    CgroupHandle,
     FileSystemHolding,
     Holding,
     NetworkFileSystemHolding,
@@ -174,7 +174,7 @@ class Holdings:
 
 def _still_runs(holding: Holding) -> bool:
     """Kill a handle's processes. Return True if one is left, which could redo what `stop` has undone."""
-    handle = end_holding(holding) if isinstance(holding, ProcessHolding | ControlGroupHolding) else -1
+    handle = end_holding(holding) if isinstance(holding, ProcessHolding | CgroupHandle) else -1
     if handle >= 0:
         os.close(handle)
     return handle >= 0
@@ -196,7 +196,7 @@ def in_ending_order(held: Iterable[Holding]) -> list[Holding]:
     return sorted(held, key=lambda holding: isinstance(holding, last))
 
 
-CONTROL_GROUP_CHECK_S: Final = 0.005
+CGROUP_CHECK_S: Final = 0.005
 """Seconds between attempts to remove a cgroup whose processes were killed."""
 UNIT_STOP_CHECK_S: Final = 0.1
 """Seconds between checks of a unit that is already being stopped."""
@@ -219,8 +219,8 @@ def end_holding(holding: Holding) -> int:
             return -1
         case ProcessHolding():
             return _end_process(holding)
-        case ControlGroupHolding():
-            return -1 if end_control_group(Path(holding.folder)) else kernel.timer(CONTROL_GROUP_CHECK_S)
+        case CgroupHandle():
+            return -1 if end_control_group(Path(holding.folder)) else kernel.timer(CGROUP_CHECK_S)
         case UnitHolding():
             return _end_unit(holding)
         case FileSystemHolding():

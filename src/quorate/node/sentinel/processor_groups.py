@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.program_groups import HOSTS, is_delegated
-from quorate.files.control_groups import cgroup_directory, control_group_of
+from quorate.files.control_groups import cgroup_directory, cgroup_of
 
 NODE, RESOURCES, TOOLS = "node", "resources", "tools"
 """The names of the cgroups."""
@@ -76,7 +76,7 @@ def divide_group() -> NodeGroups:
     The sentinel must be alone in its current cgroup. After a re-exec, the existing cgroups are reused. Raises
     NotDivided.
     """
-    if not (name := control_group_of()):
+    if not (name := cgroup_of()):
         raise NotDivided("this kernel does not have cgroup v2")
     own = cgroup_directory(name)
     if own.name == NODE and NodeGroups(own.parent).hosts.is_dir():

@@ -40,7 +40,7 @@ from quorate.sdk.facilities import (
     RunningProgram,
     Sandbox,
 )
-from quorate.wire.holdings import ControlGroupHolding, Holding, ProcessHolding
+from quorate.wire.holdings import CgroupHandle, Holding, ProcessHolding
 
 
 class HostedProgram(RunningProgram):
@@ -203,7 +203,7 @@ class HostedProcesses(Processes):
         registration = _Registration(self._resource_id, self._holdings, self._check_lease)
         try:
             if sees_machine and (parent := await parent_of_sandboxes()) is not None:
-                opened = await self._launcher.open_machine_sandbox(parent, registration.register_control_group)
+                opened = await self._launcher.open_machine_sandbox(parent, registration.register_cgroup)
             else:
                 opened = await self._launcher.open_sandbox(registration.register)
         except BaseException as problem:
@@ -323,9 +323,9 @@ class _Registration:
         """Register the sandbox's init process. Raises HoldRefused."""
         await self._register(ProcessHolding(pid, start_time_ticks))
 
-    async def register_control_group(self, directory: Path) -> None:
+    async def register_cgroup(self, directory: Path) -> None:
         """Register the cgroup of a sandbox that shares the host's PID namespace. Raises HoldRefused."""
-        await self._register(ControlGroupHolding(str(directory)))
+        await self._register(CgroupHandle(str(directory)))
 
     async def _register(self, holding: Holding) -> None:
         self._holding = holding

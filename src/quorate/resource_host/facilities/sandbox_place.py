@@ -7,7 +7,7 @@ import os
 from pathlib import Path, PurePosixPath
 
 from quorate.adapters import systemd
-from quorate.files.control_groups import cgroup_directory, control_group_of
+from quorate.files.control_groups import cgroup_directory, cgroup_of
 from quorate.files.mounts import mounts_are_shared
 from quorate.sdk.facilities import CannotStart
 
@@ -28,7 +28,7 @@ async def parent_of_sandboxes() -> Path | None:
 
 
 async def _find_parent() -> Path | None:
-    own = PurePosixPath(control_group_of())
+    own = PurePosixPath(cgroup_of())
     unit = next((group for group in (own, *own.parents) if group.suffix == ".service"), None)
     if unit is None or os.geteuid() != 0 or not systemd.is_running() or not mounts_are_shared():
         return None

@@ -40,7 +40,7 @@ async def stop_completely(unit: str) -> None:
                 f"the stop of {member} has failed; see journalctl -u {member}, remove what the unit has left, "
                 f"and then run: systemctl reset-failed {member}"
             )
-        await systemd.kill_unit(status.control_group)
+        await systemd.kill_unit(status.cgroup)
         was_running.unlink(missing_ok=True)
     path.unlink(missing_ok=True)
 

@@ -83,7 +83,7 @@ class HostedUnits(Units):
             raise UnitMissing(f"{unit} {form.fault or form.refusal}")
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
-        holding = UnitHolding(unit, status.control_group)
+        holding = UnitHolding(unit, status.cgroup)
         await self._holdings.register(self._resource_id, holding)
         self._held[unit], self._members[unit] = holding, form.members
         if not self._lease_is_valid():
@@ -92,8 +92,8 @@ class HostedUnits(Units):
         try:
             if form.needs_stop:
                 write_stop_list(unit, form.members)
-            _thaw_if_empty(status.control_group)
-            allow_start(unit, status.control_group)
+            _thaw_if_empty(status.cgroup)
+            allow_start(unit, status.cgroup)
             await systemd.forget_failures(*form.members)
             await systemd.start_units(*form.triggers, unit)
         except (OSError, SystemdFailed) as problem:
@@ -102,7 +102,7 @@ class HostedUnits(Units):
             why = _ending(status) if status.result != "success" else str(problem)
             raise UnitFailed(f"systemd cannot start {unit}: {why}{await _last_words(unit, began_s)}") from problem
         status = await self._status(unit)
-        if not status.runs or status.control_group != holding.control_group:
+        if not status.runs or status.cgroup != holding.control_group:
             await self.kill(unit)
             raise UnitFailed(_why_not_active(unit, status))
         if not form.needs_stop and _has_left(status):
@@ -147,8 +147,8 @@ class HostedUnits(Units):
             raise UnitFailed(str(problem)) from problem
         forbid_start(unit)
         holding = self._held.get(unit)
-        control_group = holding.control_group if holding is not None else (await self._status(unit)).control_group
-        await systemd.kill_unit(control_group)
+        cgroup = holding.control_group if holding is not None else (await self._status(unit)).cgroup
+        await systemd.kill_unit(cgroup)
         if holding is not None and self._held.get(unit) is holding:  # another call may have stopped it meanwhile
             del self._held[unit], self._members[unit]
             await self._holdings.release(self._resource_id, holding)
@@ -216,15 +216,15 @@ async def _last_words(unit: str, since_s: float) -> str:
     return ""
 
 
-def _thaw_if_empty(control_group: str) -> None:
+def _thaw_if_empty(cgroup: str) -> None:
     """Thaw a cgroup that was left frozen after its unit was killed. A new program would never run in it."""
-    directory = cgroup_directory(control_group)
-    if control_group and not processes_in(directory):
+    directory = cgroup_directory(cgroup)
+    if cgroup and not processes_in(directory):
         freeze(directory, frozen=False)
 
 
 def _processes_of(status: UnitStatus) -> list[int]:
-    return processes_in(cgroup_directory(status.control_group))
+    return processes_in(cgroup_directory(status.cgroup))
 
 
 def _has_left(status: UnitStatus) -> bool:
@@ -233,7 +233,7 @@ def _has_left(status: UnitStatus) -> bool:
         groups = Path(f"/proc/{status.main_pid}/cgroup").read_text()
     except OSError:
         return False
-    return "0::/user.slice/" in groups and not status.control_group.startswith("/user.slice/")
+    return "0::/user.slice/" in groups and not status.cgroup.startswith("/user.slice/")
 
 
 def _why_not_active(unit: str, status: UnitStatus) -> str:
