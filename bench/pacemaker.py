@@ -263,8 +263,8 @@ class Pacemaker:
 
     def _dummies(self, node: str) -> int:
         """Return how many Dummy resources run on a node. To count their files disturbs Pacemaker less than to ask."""
-        first_process = self._lab.backend.execution_target(self._lab.machine(node)).first_process
-        return len(list(Path(f"/proc/{first_process}/root/run").glob("Dummy-*.state")))
+        init_process = self._lab.backend.execution_target(self._lab.machine(node)).first_process
+        return len(list(Path(f"/proc/{init_process}/root/run").glob("Dummy-*.state")))
 
     def _until_dummies_run(self, count: int, nodes: list[str]) -> None:
         self._scenario.until("all resources run", lambda: sum(map(self._dummies, nodes)) == count, GROUPS_LIMIT_S)

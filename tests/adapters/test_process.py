@@ -374,9 +374,9 @@ def running_host(program: str, *prefix: str) -> Iterator[tuple[subprocess.Popen[
     with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as host:
         assert host.stdout is not None
         try:
-            first_process = int(host.stdout.readline())
+            init_process = int(host.stdout.readline())
             assert host.stdout.readline() == "ready\n"
-            yield host, first_process
+            yield host, init_process
         finally:
             host.kill()
 
@@ -384,37 +384,37 @@ def running_host(program: str, *prefix: str) -> Iterator[tuple[subprocess.Popen[
 @pytest.mark.root
 @pytest.mark.parametrize("helper_too", [False, True])
 def test_all_processes_of_a_program_end_if_the_host_is_killed(*, helper_too: bool) -> None:
-    with running_host(MANY_PROCESSES) as (host, first_process):
-        below = descendants(first_process)
+    with running_host(MANY_PROCESSES) as (host, init_process):
+        below = descendants(init_process)
         assert len(below) >= 4
-        (helper,) = set(children(host.pid)) - {first_process}
+        (helper,) = set(children(host.pid)) - {init_process}
         for pid in (helper, host.pid) if helper_too else (host.pid,):
             os.kill(pid, signal.SIGKILL)
-        for pid in (first_process, *below):
+        for pid in (init_process, *below):
             wait_until_ended(pid)
 
 
 @pytest.mark.root
 def test_end_of_a_sandbox_is_proved_while_host_and_helper_are_stopped() -> None:
     """The sentinel kills the first process. Its end must not depend on a process that reads exit statuses."""
-    with running_host(MANY_PROCESSES) as (host, first_process):
-        below = descendants(first_process)
+    with running_host(MANY_PROCESSES) as (host, init_process):
+        below = descendants(init_process)
         for pid in (host.pid, *children(host.pid)):
-            if pid != first_process:
+            if pid != init_process:
                 os.kill(pid, signal.SIGSTOP)
-        os.kill(first_process, signal.SIGKILL)
-        wait_until_ended(first_process)
+        os.kill(init_process, signal.SIGKILL)
+        wait_until_ended(init_process)
         assert [pid for pid in below if Path(f"/proc/{pid}").exists()] == []
 
 
 @pytest.mark.root
 def test_program_that_forks_without_end_is_ended_completely() -> None:
     bomb = "echo ready; exec prlimit --nproc=200 setpriv --reuid 64321 --clear-groups perl -e 'fork while 1'"
-    with running_host(bomb) as (_, first_process):
-        while len(descendants(first_process)) < 50:
+    with running_host(bomb) as (_, init_process):
+        while len(descendants(init_process)) < 50:
             pass
-        os.kill(first_process, signal.SIGKILL)
-        wait_until_ended(first_process)
+        os.kill(init_process, signal.SIGKILL)
+        wait_until_ended(init_process)
         assert user_processes(64321) == []
 
 
@@ -422,11 +422,11 @@ def test_program_that_forks_without_end_is_ended_completely() -> None:
 def test_ordinary_user_can_run_programs_in_a_sandbox() -> None:
     """Without root, a user namespace contains the processes."""
     prefix = AS_ORDINARY_USER if os.geteuid() == 0 else ()
-    with running_host(MANY_PROCESSES, *prefix) as (host, first_process):
-        below = descendants(first_process)
+    with running_host(MANY_PROCESSES, *prefix) as (host, init_process):
+        below = descendants(init_process)
         assert len(below) >= 4
         host.kill()
-        for pid in (first_process, *below):
+        for pid in (init_process, *below):
             wait_until_ended(pid)
 
 

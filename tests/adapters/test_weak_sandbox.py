@@ -103,7 +103,7 @@ async def test_stop_signal_reaches_a_daemon_in_a_weak_sandbox(launcher: Launcher
     assert has_ended(daemon)
 
 
-async def test_daemon_dies_with_the_first_process_of_its_weak_sandbox(launcher: Launcher) -> None:
+async def test_daemon_dies_with_the_init_process_of_its_weak_sandbox(launcher: Launcher) -> None:
     process, (daemon,) = await started(launcher, f"{DAEMON}; exec sleep 100")
     os.kill(process.pid, signal.SIGKILL)
     await asyncio.to_thread(wait_until, lambda: has_ended(daemon))

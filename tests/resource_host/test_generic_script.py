@@ -115,8 +115,8 @@ def test_script_whose_daemon_was_killed_fails_at_once_and_starts_again(
     service = host.connect()
     bring_online(service, service_of(tmp_path))
     (daemon,) = processes_with("QUORATE_RESOURCE=r\0")
-    first_process = int(stat_fields(daemon)[1])
-    os.kill(first_process if sandbox_too else daemon, signal.SIGKILL)
+    init_process = int(stat_fields(daemon)[1])
+    os.kill(init_process if sandbox_too else daemon, signal.SIGKILL)
     reason = "" if sandbox_too else "the script exited with code 3 when it was called with status"
     assert service.state(ReportedState.FAILED).detail.startswith(reason)
     service.send(Online("r", 1))

@@ -53,12 +53,12 @@ def main(machine: str, directory: Path, ledger: Ledger, options: Sequence[str]) 
         if os.read(parent_done, 1) == b"":
             os._exit(1)  # the parent exited before it recorded this process in the ledger
         os.close(parent_done)
-        _run_first_process(machine, directory, options)
+        _run_init_process(machine, directory, options)
     ledger.record_process(machine, Process.of(child))
     os.write(release_child, b"g")
 
 
-def _run_first_process(machine: str, directory: Path, options: Sequence[str]) -> NoReturn:
+def _run_init_process(machine: str, directory: Path, options: Sequence[str]) -> NoReturn:
     code = 1
     try:
         if options:

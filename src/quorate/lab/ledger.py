@@ -83,7 +83,7 @@ class Ledger:
         """Record a disk image. Call this before any loop device uses it."""
         self._append({"disk": str(image)})
 
-    def first_process(self, machine: str) -> Process | None:
+    def init_process(self, machine: str) -> Process | None:
         """Return a machine's init process if it is running, otherwise None."""
         for entry in reversed(self._entries()):
             if entry.get("machine") == machine:

@@ -54,7 +54,7 @@ def sync() -> None:
 
 
 @contextlib.contextmanager
-def losing_power(directory: Path, first_process: int) -> Iterator[None]:
+def losing_power(directory: Path, init_process: int) -> Iterator[None]:
     """Drop the machine's unsynced data after the `with` block has killed its processes. Raises OSError.
 
     When the machine dies, its file systems would be unmounted, which flushes them. So they are held open until the disk
@@ -62,7 +62,7 @@ def losing_power(directory: Path, first_process: int) -> Iterator[None]:
     """
     with contextlib.ExitStack() as held:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself
-            held.callback(os.close, os.open(f"/proc/{first_process}/root", os.O_PATH | os.O_CLOEXEC))
+            held.callback(os.close, os.open(f"/proc/{init_process}/root", os.O_PATH | os.O_CLOEXEC))
         disks = []
         for device in _devices(directory / FILE):
             # While the device is open, no other lab can get it.

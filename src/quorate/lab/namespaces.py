@@ -92,17 +92,17 @@ class Namespaces(SharedKernel):
         The init process can exit only after all other processes in its namespace have been reaped. A process that
         entered from outside has a parent outside, which may be frozen. So the whole cgroup is killed, and then thawed.
         """
-        first_process = self._first(machine)
+        init_process = self._first(machine)
         self._switch.unplug(machine)
-        with machine_disk.losing_power(self._directory / machine.name, first_process.pid):
+        with machine_disk.losing_power(self._directory / machine.name, init_process.pid):
             cgroup.kill(self._group_of(machine))
-            first_process.kill()
+            init_process.kill()
         cgroup.freeze(self._group_of(machine), frozen=False)
         self._switch.remove(machine)
 
     def is_on(self, machine: Machine) -> bool:
         """Return True if the machine's init process is running."""
-        return self._ledger.first_process(machine.name) is not None
+        return self._ledger.init_process(machine.name) is not None
 
     def is_frozen(self, machine: Machine) -> bool:
         """Return True if the machine's cgroup is frozen."""
@@ -180,7 +180,7 @@ class Namespaces(SharedKernel):
         return self._systemd and machine.number > 0
 
     def _first(self, machine: Machine) -> Process:
-        process = self._ledger.first_process(machine.name)
+        process = self._ledger.init_process(machine.name)
         if process is None:
             raise LabError("machine_off", machine=machine.name)
         return process

@@ -137,11 +137,11 @@ def test_later_process_with_the_same_process_id_is_not_killed(tmp_path: Path) ->
         ledger = Ledger(tmp_path / "ledger")
         ledger.record_process("node1", Process(process.pid, process.start_ticks - 1, process.boot_id))
         ledger.record_process("node1", Process(process.pid, process.start_ticks, "another boot"))
-        assert ledger.first_process("node1") is None
+        assert ledger.init_process("node1") is None
         assert ledger.undo() == []
         assert process.alive
         ledger.record_process("node1", process)
-        assert ledger.first_process("node1") == process
+        assert ledger.init_process("node1") == process
         assert ledger.undo() == []
         assert not process.alive
     finally:

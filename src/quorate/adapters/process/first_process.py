@@ -54,7 +54,7 @@ def make_first_process(kinds: int, cgroup: str, wake: int, status: int) -> None:
     user, group = os.geteuid(), os.getegid()
     try:
         if kernel.fork_sibling(kinds) == 0:
-            _become_first_process(kinds, cgroup, wake, status, user, group)
+            _become_init_process(kinds, cgroup, wake, status, user, group)
     except OSError as problem:
         os.write(status, f"0\n{_explain(problem, user)}\n".encode())
 
@@ -69,7 +69,7 @@ def _explain(problem: OSError, user: int) -> str:
     )
 
 
-def _become_first_process(kinds: int, cgroup: str, wake: int, status: int, user: int, group: int) -> NoReturn:
+def _become_init_process(kinds: int, cgroup: str, wake: int, status: int, user: int, group: int) -> NoReturn:
     try:
         # /proc is still the resource host's, so this is the PID as the host sees it.
         os.write(status, f"{os.readlink('/proc/self')}\n".encode())  # noqa: PTH115 - fewer steps in this process

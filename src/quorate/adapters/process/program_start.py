@@ -42,31 +42,31 @@ class Entrance:
     """A descriptor of this process's own PID namespace."""
 
     def act_inside(
-        self, first_process: int, act: Callable[[], object], report: Callable[[OSError], object] = lambda _: None
+        self, init_process: int, act: Callable[[], object], report: Callable[[OSError], object] = lambda _: None
     ) -> None:
-        """Fork a process that runs `act` in the sandbox with the pidfd `first_process`, and then exits.
+        """Fork a process that runs `act` in the sandbox with the pidfd `init_process`, and then exits.
 
         Raises OSError. The child passes its errors to `report`.
         """
         if self.kinds & kernel.CLONE_NEWUSER:
             # A user namespace cannot be left again, so an intermediate child enters it.
             if os.fork() == 0:
-                _finish(lambda: self._act_in_child(first_process, act, report), report)
+                _finish(lambda: self._act_in_child(init_process, act, report), report)
             return
-        kernel.enter_namespace(first_process, kernel.CLONE_NEWPID)  # affects only future children
+        kernel.enter_namespace(init_process, kernel.CLONE_NEWPID)  # affects only future children
         try:
             if os.fork() == 0:
-                _finish(lambda: self._enter_mounts(first_process, act), report)
+                _finish(lambda: self._enter_mounts(init_process, act), report)
         finally:
             kernel.enter_namespace(self.own, kernel.CLONE_NEWPID)
 
-    def _enter_mounts(self, first_process: int, act: Callable[[], object]) -> None:
+    def _enter_mounts(self, init_process: int, act: Callable[[], object]) -> None:
         if self.kinds & kernel.CLONE_NEWNS:
-            kernel.enter_namespace(first_process, kernel.CLONE_NEWNS)
+            kernel.enter_namespace(init_process, kernel.CLONE_NEWNS)
         act()
 
-    def _act_in_child(self, first_process: int, act: Callable[[], object], report: Callable[[OSError], object]) -> None:
-        kernel.enter_namespace(first_process, self.kinds)
+    def _act_in_child(self, init_process: int, act: Callable[[], object], report: Callable[[OSError], object]) -> None:
+        kernel.enter_namespace(init_process, self.kinds)
         if os.fork() == 0:
             _finish(act, report)
         with contextlib.suppress(ChildProcessError):  # SIGCHLD is ignored, so this call only waits
@@ -85,9 +85,9 @@ def _finish(act: Callable[[], object], report: Callable[[OSError], object]) -> N
 
 
 def start_program(
-    request: StartProgram, entrance: Entrance, first_process: int, wake: int, report: int, output: int
+    request: StartProgram, entrance: Entrance, init_process: int, wake: int, report: int, output: int
 ) -> None:
-    """Start a program in the sandbox with the pidfd `first_process`. Raises OSError.
+    """Start a program in the sandbox with the pidfd `init_process`. Raises OSError.
 
     `report` gets a line with the program's PID inside the sandbox. If a step fails, a second line names the step and
     the reason. The pipe is closed on exec.
@@ -97,9 +97,7 @@ def start_program(
         if os.fork() == 0:
             _become(request, wake, report, output)
 
-    entrance.act_inside(
-        first_process, fork_program, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode())
-    )
+    entrance.act_inside(init_process, fork_program, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
 
 
 def start_program_on_machine(
@@ -127,7 +125,7 @@ def start_program_on_machine(
 
 
 def start_program_below_subreaper(
-    request: StartProgram, first_process: int, status: int, report: int, output: int
+    request: StartProgram, init_process: int, status: int, report: int, output: int
 ) -> None:
     """Start a program in a weak sandbox, as `start_program_on_machine` does in a machine sandbox. Raises OSError."""
 
@@ -135,7 +133,7 @@ def start_program_below_subreaper(
         os.setsid()
         kernel.become_subreaper()
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-        os.dup2(first_process, 0)
+        os.dup2(init_process, 0)
         os.dup2(status, 1)
         own = os.getpid()
         os.write(status, f"{subreaper.STARTED} {own} {start_time_ticks(own)}\n".encode())
@@ -165,14 +163,14 @@ def _close_all_but(*kept: int) -> None:
         first = descriptor + 1
 
 
-def send_signals(request: SendSignals, entrance: Entrance, first_process: int) -> None:
-    """Signal processes in the sandbox with the pidfd `first_process`. Raises OSError."""
+def send_signals(request: SendSignals, entrance: Entrance, init_process: int) -> None:
+    """Signal processes in the sandbox with the pidfd `init_process`. Raises OSError."""
 
     def kill() -> None:
         for number in request.signals:
             os.kill(request.target, number)  # noqa: TID251 - inside the sandbox
 
-    entrance.act_inside(first_process, kill)
+    entrance.act_inside(init_process, kill)
 
 
 def _become(request: StartProgram, wake: int | None, report: int, output: int, dies_with: int = 0) -> NoReturn:
@@ -218,17 +216,17 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int, d
         do_step("sandbox", lambda: _die_with(dies_with))
         os.umask(0o022)
         do_step(f"working directory {request.working_folder}", lambda: os.chdir(request.working_folder))
-        _wake_first_process(wake)
+        _wake_init_process(wake)
         do_step(f"program {request.arguments[0]}", lambda: _execute(request.arguments, environment))
     except (OSError, KeyError) as problem:
         why = "this node has no such user" if isinstance(problem, KeyError) else problem
         os.write(report, f"{step}: {why}".encode(errors="replace")[:400])
-        _wake_first_process(wake)
+        _wake_init_process(wake)
     finally:
         os._exit(127)
 
 
-def _wake_first_process(wake: int | None) -> None:
+def _wake_init_process(wake: int | None) -> None:
     """Wait until this process is reparented to init, then tell init to reap it."""
     if wake is None:
         return  # a machine sandbox has no init process
