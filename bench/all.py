@@ -43,7 +43,7 @@ BUSY: Final = 0.25
 """From this load for each processor on, figures are not reliable."""
 DISTURBED_PERCENT: Final = 5.0
 """The figures of a benchmark are not kept if the host has stolen more of its processor time."""
-PROCESSOR_TIMES: Final = Path("/proc/stat")
+CPU_TIMES: Final = Path("/proc/stat")
 BOTH: Final = ("default", "fast")
 
 
@@ -142,7 +142,7 @@ def main() -> int:
     handle_signals()
     for number, (command, limit_min) in enumerate(commands.items(), 1):
         print(f"{number:>2}/{len(commands)}  {command} (at most {limit_min:g} min) ...", end=" ", flush=True)
-        began_s, times = time.monotonic(), PROCESSOR_TIMES.read_text()
+        began_s, times = time.monotonic(), CPU_TIMES.read_text()
         try:
             name, *words = command.split()
             figures[command], problem = run(DIRECTORY / f"{name}.py", words, 60 * limit_min)
@@ -150,7 +150,7 @@ def main() -> int:
             failures[command] = "interrupted; the benchmarks after it did not run"
             print("interrupted")
             break
-        stolen[command] = stolen_percent(times, PROCESSOR_TIMES.read_text())
+        stolen[command] = stolen_percent(times, CPU_TIMES.read_text())
         if problem.startswith(LEFT_OUT):
             left_out[command] = problem.removeprefix(LEFT_OUT)
             print(problem, flush=True)

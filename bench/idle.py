@@ -27,7 +27,7 @@ from quorate.lab.scenario import Scenario, prefer_own_programs
 
 LAB = "idle"
 NODES = {"node1": "coordinator", "node2": "owner of a group", "node3": "idle"}
-PROCESSOR_PERCENT = {"default": 4, "fast": 10}
+CPU_PERCENT = {"default": 4, "fast": 10}
 CALMING_S = sized(10.0, 1.0)
 GROUPS_PERCENT = 5
 """How much more processor time a node may use if the cluster has many groups."""
@@ -68,13 +68,13 @@ def is_helper(pid: int) -> bool:
         return False
 
 
-def processor_percent(pids: list[int], seconds: float) -> float:
+def cpu_percent(pids: list[int], seconds: float) -> float:
     """Return how much processor time these processes use, in % of one core."""
-    return processor_percents({"all": pids}, seconds)["all"]
+    return cpu_percents({"all": pids}, seconds)["all"]
 
 
-def processor_percents(parts: Mapping[str, list[int]], seconds: float) -> dict[str, float]:
-    """Return the same as `processor_percent` for several lists of processes, which are measured at the same time."""
+def cpu_percents(parts: Mapping[str, list[int]], seconds: float) -> dict[str, float]:
+    """Return the same as `cpu_percent` for several lists of processes, which are measured at the same time."""
     before_s, began_s = {name: sum(map(cpu_s, pids)) for name, pids in parts.items()}, time.monotonic()
     time.sleep(seconds)
     took_s = time.monotonic() - began_s
@@ -98,16 +98,16 @@ def main() -> None:
         scenario.make_group()
         time.sleep(CALMING_S)
         profile, roles = options.profile, processes_by_role(processes(scenario, "node3")[0])
-        percent = processor_percents({**roles, **{n: processes(scenario, n)[0] for n in NODES}}, options.seconds)
+        percent = cpu_percents({**roles, **{n: processes(scenario, n)[0] for n in NODES}}, options.seconds)
         for role in ("etcd", "sentinel", "service"):
             report(f"node3 (idle) [{profile}]: processor time of {role}", percent[role], "% of a core")
         with bare_heartbeats.running(PROFILES[profile].heartbeat_s) as bare:
-            floor = processor_percent(bare, options.seconds) / len(bare)
+            floor = cpu_percent(bare, options.seconds) / len(bare)
         report(f"bare heartbeats in Python [{profile}]", floor, "% of a core")
         for node, what in NODES.items():
             pids, sentinel = processes(scenario, node)
             name = f"{node} ({what}) [{profile}]"
-            report(f"{name}: processor time", percent[node], "% of a core", PROCESSOR_PERCENT[profile])
+            report(f"{name}: processor time", percent[node], "% of a core", CPU_PERCENT[profile])
             report(f"{name}: resident memory", sum(map(resident_mb, pids)), "MB", 180)
             report(f"{name}: memory (PSS)", sum(map(proportional_mib, pids)), "MiB", 110)
             report(f"{name}: resident memory of the sentinel", sum(map(resident_mb, sentinel)), "MB", 20)
@@ -116,7 +116,7 @@ def main() -> None:
         many_groups.create(scenario, options.groups)
         many_groups.start(scenario, options.groups)
         time.sleep(CALMING_S)
-        with_groups = processor_percents({node: processes(scenario, node)[0] for node in NODES}, options.seconds)
+        with_groups = cpu_percents({node: processes(scenario, node)[0] for node in NODES}, options.seconds)
         for node, what in NODES.items():
             more = with_groups[node] - percent[node]
             name = f"{node} ({what}) [{profile}]: additional processor time with {options.groups} online groups"

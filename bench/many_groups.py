@@ -18,7 +18,7 @@ from statistics import median
 from figures import exit_status, report, sized
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.cluster_start import wait_for_processors
+from quorate.lab.cluster_start import wait_for_idle_cpu
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.runtime.clock import boot_time_s
@@ -104,7 +104,7 @@ def move_back(scenario: Scenario, groups: int, lost: int) -> None:
     began_s = boot_time_s()
     run(scenario, MOVE_BACK, groups)
     scenario.until("all groups are back", lambda: len(online(scenario, began_s)) >= lost, LIMIT_S)
-    wait_for_processors()
+    wait_for_idle_cpu()
 
 
 def take_over(scenario: Scenario, lost: int) -> tuple[float, float, float]:

@@ -133,7 +133,7 @@ class Pacemaker:
         time.sleep(3.0)
         pids = self._lab.backend.processes(self._lab.machine(node))
         pids = [pid for pid in pids if Path(f"/proc/{pid}/comm").read_text().startswith(("corosync", "pacemaker"))]
-        report("node3 (idle) [Pacemaker]: processor time", idle.processor_percent(pids, seconds), "% of a core")
+        report("node3 (idle) [Pacemaker]: processor time", idle.cpu_percent(pids, seconds), "% of a core")
         report("node3 (idle) [Pacemaker]: resident memory", sum(map(idle.resident_mb, pids)), "MB")
         report("node3 (idle) [Pacemaker]: memory (PSS)", sum(map(idle.proportional_mib, pids)), "MiB")
 

@@ -126,12 +126,12 @@ def measure(lab: Lab, programs: int) -> None:
     figures += json.loads(running[0].communicate("go on\n", timeout=LIMIT_S)[0])
     for process in running[1:]:
         process.communicate(timeout=LIMIT_S)
-    figures.append(processor_percent())
+    figures.append(cpu_percent())
     for (what, (target, unit)), value in zip(TARGETS.items(), figures, strict=True):
         report(f"{programs} programs: {what}", value, unit, target)
 
 
-def processor_percent() -> float:
+def cpu_percent() -> float:
     """Let a resource host run programs for some time. Return the processor time that this takes, in % of one core."""
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory, "host.sock")
@@ -140,9 +140,9 @@ def processor_percent() -> float:
         try:
             with connection(path) as service:
                 start_programs(service)
-                before_s = processor_time_s(host.pid)
+                before_s = cpu_time_s(host.pid)
                 time.sleep(MONITORED_S)
-                return 100 * (processor_time_s(host.pid) - before_s) / MONITORED_S
+                return 100 * (cpu_time_s(host.pid) - before_s) / MONITORED_S
         finally:
             host.kill()
             host.wait()
@@ -178,11 +178,11 @@ def start_programs(service: socket.socket) -> None:
                 online.add(told.resource_id)
 
 
-def processor_time_s(pid: int) -> float:
+def cpu_time_s(pid: int) -> float:
     """Return the processor time that a process and all processes below it have used."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     own_s = sum(map(int, fields[11:13])) / os.sysconf("SC_CLK_TCK")
-    return own_s + sum(map(processor_time_s, map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())))
+    return own_s + sum(map(cpu_time_s, map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())))
 
 
 if __name__ == "__main__":

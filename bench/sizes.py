@@ -26,7 +26,7 @@ from other_clusters import LIMIT_S, outage_ms
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.cluster_start import wait_for_processors
+from quorate.lab.cluster_start import wait_for_idle_cpu
 from quorate.lab.plan import MAX_NODES, default_directory
 from quorate.lab.scenario import GROUP, PROGRAM, Scenario, prefer_own_programs
 
@@ -47,7 +47,7 @@ def until_whole(scenario: Scenario) -> dict[str, Any]:
 
     scenario.until("all nodes are up", is_whole, LIMIT_S)
     time.sleep(CALMING_S)
-    wait_for_processors()
+    wait_for_idle_cpu()
     return status
 
 
@@ -59,7 +59,7 @@ def cluster_of(nodes: int, profile: str) -> Iterator[Scenario]:
         scenario = Scenario(Lab.make(LAB, nodes, profile, namespaces=True), lambda _: None)
         scenario.bring_up()
         scenario.allow_repeated_failures()
-        wait_for_processors()
+        wait_for_idle_cpu()
         if nodes > 3:
             scenario.cli(1, "node", "set", f"node{nodes}", "weight=0")
         scenario.make_group(failback=False)
@@ -97,7 +97,7 @@ def idle_percent(scenario: Scenario, node: str, seconds: float) -> float:
     pids = idle.processes(scenario, node)[0]
     roles = processes_by_role(pids)
     try:
-        return idle.processor_percent(pids, seconds)
+        return idle.cpu_percent(pids, seconds)
     except OSError as gone:
         log = (scenario.lab.directory / node / "node.log").read_text(errors="replace").splitlines()
         lines = [line for line in log if " over network " not in line][-8:]

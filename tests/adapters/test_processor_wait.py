@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from quorate.adapters.process.proc import state_of
-from quorate.adapters.process.processor_wait import ProcessorWait
+from quorate.adapters.process.processor_wait import CpuWait
 
 HOUR_S = 3600.0
 LIMIT_S = 60.0
@@ -44,12 +44,12 @@ def running(*argv: str) -> Iterator[int]:
 
 def waited_s(pid: int) -> float:
     """Return the waiting time that is added if an hour passes between two measurements."""
-    wait = ProcessorWait(pid)
+    wait = CpuWait(pid)
     before_s = wait.total_s(0.0)
     return wait.total_s(HOUR_S) - before_s
 
 
-def test_process_that_gets_no_processor_is_measured_while_it_still_waits() -> None:
+def test_process_that_gets_no_cpu_is_measured_while_it_still_waits() -> None:
     with running(*BUSY), running(*BUSY) as last:
         os.sched_setscheduler(last, os.SCHED_IDLE, os.sched_param(0))  # the other process gets nearly all of the time
         until(lambda: waited_s(last) >= HOUR_S)
@@ -57,25 +57,25 @@ def test_process_that_gets_no_processor_is_measured_while_it_still_waits() -> No
 
 def test_waits_that_have_ended_are_counted() -> None:
     with running(*BUSY), running(*BUSY) as one:
-        wait = ProcessorWait(one)
+        wait = CpuWait(one)
         first_s = wait.total_s(0.0)
         until(lambda: wait.total_s(0.0) > first_s + 0.02)
 
 
-def test_sleeping_process_does_not_wait_for_a_processor() -> None:
+def test_sleeping_process_does_not_wait_for_a_cpu() -> None:
     with running(*BUSY), running(*SLEEPS) as sleeper:
         until(lambda: state_of(sleeper) == "S" and waited_s(sleeper) == 0.0)
         assert waited_s(sleeper) == 0.0
 
 
-def test_stopped_process_does_not_wait_for_a_processor() -> None:
+def test_stopped_process_does_not_wait_for_a_cpu() -> None:
     with running(*BUSY), running(*BUSY) as stopped:
         os.kill(stopped, signal.SIGSTOP)
         until(lambda: state_of(stopped) == "T")
         assert waited_s(stopped) == 0.0
 
 
-def test_blocked_process_does_not_wait_for_a_processor(tmp_path: Path) -> None:
+def test_blocked_process_does_not_wait_for_a_cpu(tmp_path: Path) -> None:
     """A process is blocked while it starts another program. Here the start first waits for a pipe."""
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
@@ -98,7 +98,7 @@ def test_wait_of_a_second_thread_is_counted_while_the_first_one_sleeps() -> None
     """The thread that holds the interpreter's lock can be the one that waits, while the others sleep."""
     program = "import threading\nthreading.Thread(target=lambda: [None for _ in iter(int, 1)]).start()"
     with running(*BUSY), running(sys.executable, "-I", "-S", "-c", program) as one:
-        wait = ProcessorWait(one)
+        wait = CpuWait(one)
         until(lambda: state_of(one) == "S")  # the first thread waits until the second one ends
         first_s = wait.total_s(0.0)
         until(lambda: wait.total_s(0.0) > first_s + 0.02)
@@ -116,7 +116,7 @@ def test_waiting_time_of_an_ended_thread_still_counts() -> None:
         "signal.pause()"
     )
     with running(*BUSY), running(sys.executable, "-I", "-S", "-c", program) as one:
-        tasks, wait = Path(f"/proc/{one}/task"), ProcessorWait(one)
+        tasks, wait = Path(f"/proc/{one}/task"), CpuWait(one)
         until(lambda: len(list(tasks.iterdir())) == 2)
         first_s = wait.total_s(0.0)
         until(lambda: wait.total_s(0.0) > first_s + 0.1)
@@ -129,4 +129,4 @@ def test_waiting_time_of_an_ended_thread_still_counts() -> None:
 def test_ended_process_has_no_waiting_time() -> None:
     with running(*SLEEPS) as pid:
         pass
-    assert ProcessorWait(pid).total_s(1.0) == 0.0
+    assert CpuWait(pid).total_s(1.0) == 0.0

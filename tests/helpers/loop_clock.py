@@ -34,7 +34,7 @@ def _read(path: str) -> list[bytes]:
         os.close(file)
 
 
-def _processor_waits_s() -> dict[str, float]:
+def _cpu_waits_s() -> dict[str, float]:
     """Return how long each thread of this process and of its descendants has waited for a processor so far."""
     waits_s, processes = dict[str, float](), [os.getpid()]
     for process in processes:
@@ -52,7 +52,7 @@ class _Clock:
         self._start()
 
     def _start(self) -> None:
-        self._runs, self._waits_s, self._checked_s = True, _processor_waits_s(), time.monotonic()
+        self._runs, self._waits_s, self._checked_s = True, _cpu_waits_s(), time.monotonic()
         self._ahead_s = self._shown_s - self._checked_s
         self._carried_s = 0.0
         """The kernel reports a wait when it ends, so a wait can be longer than the time since the last check."""
@@ -62,7 +62,7 @@ class _Clock:
             return self._shown_s
         real_s = time.monotonic()
         if (passed_s := real_s - self._checked_s) >= CHECK_INTERVAL_S:
-            former, self._waits_s, self._checked_s = self._waits_s, _processor_waits_s(), real_s
+            former, self._waits_s, self._checked_s = self._waits_s, _cpu_waits_s(), real_s
             self._carried_s += max([0.0, *(wait_s - former.get(one, 0.0) for one, wait_s in self._waits_s.items())])
             lost_s = min(self._carried_s, passed_s * (1 - SLOWEST))
             self._carried_s = min(self._carried_s - lost_s, MOST_CARRIED_S)

@@ -109,7 +109,7 @@ def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
 
 
 @pytest.mark.root
-def test_service_and_database_have_more_processor_priority_than_resources(lab: Lab) -> None:
+def test_service_and_database_have_more_cpu_priority_than_resources(lab: Lab) -> None:
     found = backends.processes_by_role(lab.backend.processes(lab.machine(1)))
     assert {role: set(map(priority_of, found[role])) for role in ("service", "etcd", "host")} == {
         "service": {(NICE, NICE)},

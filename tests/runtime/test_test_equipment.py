@@ -57,9 +57,9 @@ async def test_virtual_time_and_leaps_run_exactly_the_timers_that_are_due() -> N
     assert due == [1, 2]
 
 
-async def test_clock_is_slow_while_child_processes_wait_for_a_processor() -> None:
-    loop, processor = asyncio.get_running_loop(), str(min(os.sched_getaffinity(0)))
-    words = ("taskset", "-c", processor, "sh", "-c", "while :; do :; done")
+async def test_clock_is_slow_while_child_processes_wait_for_a_cpu() -> None:
+    loop, cpu = asyncio.get_running_loop(), str(min(os.sched_getaffinity(0)))
+    words = ("taskset", "-c", cpu, "sh", "-c", "while :; do :; done")
     busy = [await asyncio.create_subprocess_exec(*words) for _ in range(3)]
     try:
         behind_s = time.monotonic() - loop.time()

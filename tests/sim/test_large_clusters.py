@@ -46,9 +46,9 @@ def test_average_node_sends_heartbeats_as_if_it_had_less_than_four_peers(nodes: 
 def test_recovery_does_not_keep_a_slow_database_busy(request_s: float, limit_s: float, keeps_leases: bool) -> None:
     """If a request takes 20 ms, the renewals alone keep the database fully busy. So leases can end in that case."""
     world, coordinator = settled(12, 7)
-    world.store.processor.cost_s = request_s
+    world.store.cpu.cost_s = request_s
     for node in world.nodes.values():
-        node.service.processor.cost_s = 0.005
+        node.service.cpu.cost_s = 0.005
 
     assert takeover_s(world, coordinator) < limit_s
 

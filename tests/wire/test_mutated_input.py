@@ -367,7 +367,7 @@ def test_randomly_changed_input_causes_no_undeclared_error(name: str, count: int
 @pytest.mark.slow
 @pytest.mark.no_cover
 @pytest.mark.parametrize("name", PARSERS)
-def test_longest_input_needs_little_time_of_the_processor(name: str) -> None:
+def test_longest_input_needs_little_time_of_the_cpu(name: str) -> None:
     for sample in PARSERS[name].samples:
         for data in large(sample, PARSERS[name].most_bytes):
             read(name, data)

@@ -49,7 +49,7 @@ def idle_cores(seconds: float) -> float:
     return (idle_s() - before_s) / seconds
 
 
-def wait_for_processors() -> None:
+def wait_for_idle_cpu() -> None:
     """Wait until `FREE_CORES` have been idle for a second, or for at most `READY_LIMIT_S`."""
     for _ in range(int(READY_LIMIT_S)):
         if idle_cores(1.0) >= FREE_CORES:
@@ -84,7 +84,7 @@ class Recipe:
             self.run_with_retries(first, "status")
         for running, machine in enumerate(others, 1):
             if running >= FEW_NODES:
-                wait_for_processors()
+                wait_for_idle_cpu()
             self.join(machine, self.token(first))
             self.run(machine)
         if self.plan.quorum == "directory":

@@ -5,7 +5,7 @@ from __future__ import annotations
 from simulator.timeline import Timeline
 
 
-class Processor:
+class Cpu:
     """The processor of one service or of the database. Each piece of work takes `cost_s` seconds."""
 
     def __init__(self, timeline: Timeline, cost_s: float) -> None:

@@ -41,7 +41,7 @@ from simulator.fault_effects import Troubles
 from simulator.machine import Machine
 from simulator.member_disk import MemberDisk
 from simulator.options import Options
-from simulator.processor import Processor
+from simulator.processor import Cpu
 from simulator.resource_host import Inventory, SimHost, State
 from simulator.store import SimStore
 
@@ -73,7 +73,7 @@ class SimService:
         self.loop: ServiceDecisions | None = None
         self.generation = 0
         self.watched_revision = 0
-        self.processor = Processor(machine.timeline, 0.0)
+        self.cpu = Cpu(machine.timeline, 0.0)
         """Each step is a piece of work. Stories set its cost."""
         self._machine = machine
         self._options = options
@@ -205,7 +205,7 @@ class SimService:
 
     def step(self) -> None:
         """Let the service run a step, carry out the outputs of this step, and set the service's timer."""
-        if wait_s := self.processor.add_work():
+        if wait_s := self.cpu.add_work():
             self._machine.after(wait_s, self._step)
         else:
             self._step()

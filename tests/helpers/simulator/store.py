@@ -22,7 +22,7 @@ from simulator.connections import Media
 from simulator.fault_effects import Troubles
 from simulator.machine import Machine
 from simulator.options import Chaos, Options
-from simulator.processor import Processor
+from simulator.processor import Cpu
 from simulator.timeline import Timeline
 
 REFUSAL_PAUSE_S = 0.02
@@ -70,7 +70,7 @@ class SimStore:
         "slow", it is executed at once, but answered only when the caller's time limit ends. With an empty text, the
         transaction is executed as usual.
         """
-        self.processor = Processor(timeline, 0.0)
+        self.cpu = Cpu(timeline, 0.0)
         """Each request is a piece of work. Stories set its cost."""
         self._timeline = timeline
         self._options = options
@@ -110,10 +110,10 @@ class SimStore:
 
     def _queue(self, node: int, pauses_s: Sequence[float]) -> float:
         """Return how long a request waits for the processor. After each pause, its sender sends a copy."""
-        wait_s = self.processor.add_work()
+        wait_s = self.cpu.add_work()
 
         def copy() -> None:
-            self.processor.add_work()
+            self.cpu.add_work()
 
         for after_s in accumulate(pauses_s):
             if after_s < wait_s:

@@ -119,7 +119,7 @@ def test_benchmark_of_a_program_that_is_not_installed_is_left_out(tmp_path: Path
     assert plain_lines(page([], {}, {name: "why"}))[-2:] == ["Benchmarks that were left out", f"  - {name}: why"]
 
 
-def test_benchmark_is_not_kept_if_the_host_has_stolen_its_processor_time() -> None:
+def test_benchmark_is_not_kept_if_the_host_has_stolen_its_cpu_time() -> None:
     before = "cpu  100 0 50 9000 7 0 3 20 0 0\ncpu0 1 2 3"
     stolen = {
         "calm": stolen_percent(before, "cpu  190 0 59 9900 7 0 3 21 0 0"),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.node.sentinel.hang_detector import PROCESSOR_WAIT_LIMIT_S, SILENT_FRACTION, START_LIMIT_S, HangDetector
+from quorate.node.sentinel.hang_detector import MAX_CPU_WAIT_S, SILENT_FRACTION, START_LIMIT_S, HangDetector
 
 
 @pytest.fixture
@@ -15,7 +15,7 @@ def watch() -> HangDetector:
 
 
 def test_service_without_any_progress_hangs_after_the_start_limit(watch: HangDetector) -> None:
-    watch.note_processor_wait(0.0, 10.5)
+    watch.record_cpu_wait(0.0, 10.5)
     assert watch.deadline() == 10.0 + START_LIMIT_S
     assert watch.silent_s(10.0 + START_LIMIT_S - 0.1) is None
     assert watch.silent_s(10.0 + START_LIMIT_S) == START_LIMIT_S
@@ -24,7 +24,7 @@ def test_service_without_any_progress_hangs_after_the_start_limit(watch: HangDet
 def test_hang_limit_applies_after_the_first_progress_of_the_service(watch: HangDetector) -> None:
     watch.progress(11.0)
     watch.progress(11.5)
-    watch.note_processor_wait(0.0, 11.9)
+    watch.record_cpu_wait(0.0, 11.9)
     assert watch.deadline() == 12.5
     assert watch.silent_s(12.4) is None
     assert watch.silent_s(12.6) == pytest.approx(1.1)
@@ -53,46 +53,46 @@ def test_silence_is_measured_again_from_the_start_after_the_sentinel_was_frozen(
     assert watch.silent_s(21.0) is not None
 
 
-def test_processor_wait_is_measured_only_for_a_silent_service(watch: HangDetector) -> None:
+def test_cpu_wait_is_measured_only_for_a_silent_service(watch: HangDetector) -> None:
     watch.progress(11.0)
     assert watch.deadline() == 11.0 + SILENT_FRACTION
-    assert not watch.needs_processor_wait(11.0 + SILENT_FRACTION / 2)
-    assert watch.needs_processor_wait(11.0 + SILENT_FRACTION)
+    assert not watch.needs_cpu_wait(11.0 + SILENT_FRACTION / 2)
+    assert watch.needs_cpu_wait(11.0 + SILENT_FRACTION)
     watch.progress(11.5)
-    assert not watch.needs_processor_wait(11.6)
+    assert not watch.needs_cpu_wait(11.6)
     watch.stop_watching()
-    assert not watch.needs_processor_wait(99.0)
+    assert not watch.needs_cpu_wait(99.0)
 
 
-def test_waiting_for_a_processor_does_not_count_as_hanging(watch: HangDetector) -> None:
+def test_waiting_for_a_cpu_does_not_count_as_hanging(watch: HangDetector) -> None:
     watch.progress(11.0)
-    watch.note_processor_wait(7.0, 11.25)  # time that the process had waited before
-    watch.note_processor_wait(7.5, 12.0)
+    watch.record_cpu_wait(7.0, 11.25)  # time that the process had waited before
+    watch.record_cpu_wait(7.5, 12.0)
     assert watch.deadline() == 12.5
     assert watch.silent_s(12.4) is None
     assert watch.silent_s(12.5) == 1.5
 
 
-def test_waiting_for_a_processor_counts_after_its_limit(watch: HangDetector) -> None:
+def test_waiting_for_a_cpu_counts_after_its_limit(watch: HangDetector) -> None:
     watch.progress(11.0)
     for quarters in range(1, 4 * 10):
-        watch.note_processor_wait(quarters / 4, 11.0 + quarters / 4)
-    assert watch.silent_s(11.9 + PROCESSOR_WAIT_LIMIT_S) is None
-    assert watch.silent_s(12.0 + PROCESSOR_WAIT_LIMIT_S) == 1.0 + PROCESSOR_WAIT_LIMIT_S
+        watch.record_cpu_wait(quarters / 4, 11.0 + quarters / 4)
+    assert watch.silent_s(11.9 + MAX_CPU_WAIT_S) is None
+    assert watch.silent_s(12.0 + MAX_CPU_WAIT_S) == 1.0 + MAX_CPU_WAIT_S
 
 
-def test_service_that_does_not_wait_for_a_processor_hangs_after_the_hang_limit(watch: HangDetector) -> None:
+def test_service_that_does_not_wait_for_a_cpu_hangs_after_the_hang_limit(watch: HangDetector) -> None:
     watch.progress(11.0)
-    watch.note_processor_wait(7.0, 11.25)
-    watch.note_processor_wait(7.0, 11.9)
+    watch.record_cpu_wait(7.0, 11.25)
+    watch.record_cpu_wait(7.0, 11.9)
     assert watch.silent_s(12.0) == 1.0
 
 
-def test_processor_wait_before_the_last_progress_does_not_extend_the_hang_limit(watch: HangDetector) -> None:
+def test_cpu_wait_before_the_last_progress_does_not_extend_the_hang_limit(watch: HangDetector) -> None:
     watch.progress(11.0)
-    watch.note_processor_wait(1.0, 11.25)
-    watch.note_processor_wait(4.0, 11.5)  # these three seconds began before the last progress
+    watch.record_cpu_wait(1.0, 11.25)
+    watch.record_cpu_wait(4.0, 11.5)  # these three seconds began before the last progress
     assert watch.deadline() == 12.5
     watch.progress(12.0)
-    watch.note_processor_wait(4.0, 12.5)
+    watch.record_cpu_wait(4.0, 12.5)
     assert watch.silent_s(13.0) == 1.0

@@ -61,7 +61,7 @@ def offers_weights(group: Path) -> bool:
     return "cpu" in (group / "cgroup.controllers").read_text().split()
 
 
-def test_node_has_a_higher_processor_weight_than_resources_if_supported(group: Path) -> None:
+def test_node_has_a_higher_cpu_weight_than_resources_if_supported(group: Path) -> None:
     output, place = divide(group)
     if offers_weights(group):
         assert (output, place) == ("resources 100 node 1000 ", f"0::/{group.name}/node")

@@ -455,9 +455,7 @@ async def test_witness_host_refuses_a_cluster_with_an_unsafe_id_name_or_profile(
         ("fp asimd", "", False),
     ],
 )
-def test_processor_or_firmware_shows_a_virtual_machine(
-    tmp_path: Path, flags: str, product: str, is_virtual: bool
-) -> None:
+def test_cpu_or_firmware_shows_a_virtual_machine(tmp_path: Path, flags: str, product: str, is_virtual: bool) -> None:
     (tmp_path / "cpuinfo").write_text(f"flags\t: {flags}\n")
     if product:
         (tmp_path / "product_name").write_text(f"{product}\n")

@@ -28,11 +28,11 @@ class _ThreadTimes:
 
     def waited_s(self, now: float) -> float:
         """Return the seconds that the thread has waited for a CPU, including the current wait."""
-        on_processor, waited, *_ = self.counters
-        return waited / 1e9 + (now - self.since if self.ready and on_processor > 0 else 0.0)
+        on_cpu, waited, *_ = self.counters
+        return waited / 1e9 + (now - self.since if self.ready and on_cpu > 0 else 0.0)
 
 
-class ProcessorWait:
+class CpuWait:
     """Measures how long one process has waited for a CPU.
 
     Call `total_s` regularly, because an ongoing wait counts only from the first call that sees it.

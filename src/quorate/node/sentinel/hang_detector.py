@@ -3,8 +3,8 @@
 The daemon hangs if it shows no progress for too long, or none after its start.
 
 A daemon that is runnable but gets no CPU does not hang: a new process would wait just as long. So up to
-`PROCESSOR_WAIT_LIMIT_S` of run-queue wait does not count as silence. The caller measures this wait only when
-`needs_processor_wait` returns True, after some silence, and so never for a healthy daemon.
+`MAX_CPU_WAIT_S` of run-queue wait does not count as silence. The caller measures this wait only when
+`needs_cpu_wait` returns True, after some silence, and so never for a healthy daemon.
 
 The coordinator role does not depend on this module. `core.authority.lease` releases a silent coordinator's role sooner,
 even if its daemon was only waiting for a CPU. The sentinel imports this module, so it uses only the standard library.
@@ -16,7 +16,7 @@ from typing import Final
 
 START_LIMIT_S: Final = 20.0
 """A daemon that shows no progress this long after its start hangs. A healthy one starts in a second."""
-PROCESSOR_WAIT_LIMIT_S: Final = 5.0
+MAX_CPU_WAIT_S: Final = 5.0
 """The maximum CPU wait that does not count as silence.
 
 After a longer wait the daemon is replaced, because it may itself be keeping the CPUs busy."""
@@ -58,17 +58,17 @@ class HangDetector:
         """Stop monitoring the daemon until its next start, because it has exited or is being killed."""
         self._limit_s = None
 
-    def needs_processor_wait(self, now: float) -> bool:
+    def needs_cpu_wait(self, now: float) -> bool:
         """Return True if the daemon is silent, so that the caller must measure its CPU wait."""
         return self._limit_s is not None and now - self._since >= SILENT_FRACTION * self.hang_limit_s
 
-    def note_processor_wait(self, total_s: float, now: float) -> None:
+    def record_cpu_wait(self, total_s: float, now: float) -> None:
         """Record the daemon's total CPU wait since its start, in seconds."""
         if self._wait_before_s is None:
             self._wait_before_s = total_s
         # A CPU wait that began before the first measurement counts in full when it is over. But a wait is never longer
         # than the daemon's silence.
-        waited_s = min(total_s - self._wait_before_s, now - self._since, PROCESSOR_WAIT_LIMIT_S)
+        waited_s = min(total_s - self._wait_before_s, now - self._since, MAX_CPU_WAIT_S)
         self._waited_s = max(self._waited_s, waited_s)  # a wait that is not over yet is estimated
 
     def deadline(self) -> float | None:

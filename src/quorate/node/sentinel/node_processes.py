@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.processor_wait import ProcessorWait
+from quorate.adapters.process.processor_wait import CpuWait
 from quorate.core.authority.timings import Timings
 from quorate.files.control_groups import is_thawed
 from quorate.node.config.paths import FilePaths
@@ -67,7 +67,7 @@ class NodeProcesses:
         self._guard = guard
         self._send = send
         self.hang_detector = HangDetector(timings.hang_limit_s)
-        self._service_wait = ProcessorWait(0)
+        self._service_wait = CpuWait(0)
         self.is_stand_in = False
         self.cannot_suspend = ""
         """Why this node kills all its groups when its lease expires; empty if it can suspend them."""
@@ -129,8 +129,8 @@ class NodeProcesses:
 
     def check(self, now: float) -> None:
         """Kill the daemon if it hangs, and start the processes that are due."""
-        if self.hang_detector.needs_processor_wait(now):
-            self.hang_detector.note_processor_wait(self._service_wait.total_s(now), now)
+        if self.hang_detector.needs_cpu_wait(now):
+            self.hang_detector.record_cpu_wait(self._service_wait.total_s(now), now)
         silent_s = self.hang_detector.silent_s(now)
         if silent_s is not None:
             log(f"{SERVICE_HANGS} for {silent_s:.1f} s; it is killed and started again")
@@ -212,7 +212,7 @@ class NodeProcesses:
     def _started(self, child: Child) -> None:
         if child.name == SERVICE:
             self.hang_detector.started(boot_time_s())
-            self._service_wait = ProcessorWait(child.pid)
+            self._service_wait = CpuWait(child.pid)
         self._selector.register(child.handle, selectors.EVENT_READ, lambda: self._reap(child))
         self.report()
 

@@ -298,10 +298,10 @@ def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> di
     return {write.key: write.value for write in change.writes if isinstance(write, Put)}
 
 
-def is_virtual_machine(processors: Path = Path("/proc/cpuinfo"), firmware: Path = Path("/sys/class/dmi/id")) -> bool:
+def is_virtual_machine(cpuinfo: Path = Path("/proc/cpuinfo"), firmware: Path = Path("/sys/class/dmi/id")) -> bool:
     """Return True if this machine's CPU flags or firmware indicate a hypervisor."""
     with contextlib.suppress(OSError):
-        if "hypervisor" in processors.read_text().split():
+        if "hypervisor" in cpuinfo.read_text().split():
             return True
         product = (firmware / "product_name").read_text().casefold()  # only x86 CPUs have the flag
         return any(word in product for word in ("virtual", "kvm", "qemu", "vmware", "compute engine"))
