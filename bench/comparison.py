@@ -78,18 +78,18 @@ def read(directory: Path) -> list[Run]:
 def compare(figure: Figure, command: str, machine: str, kept: Iterable[Run]) -> Comparison:
     """Compare a figure with the newest kept value of the same machine and options, or else with the newest value."""
     found = [
-        Comparison(figure, values[key_of(figure)], _difference(run, former, command, machine))
+        Comparison(figure, values[key_of(figure)], _difference(run, previous, command, machine))
         for run in kept
-        for former, values in run.figures.items()
+        for previous, values in run.figures.items()
         if key_of(figure) in values
     ]
     return min(found, key=lambda one: bool(one.difference), default=Comparison(figure))
 
 
-def _difference(run: Run, former: str, command: str, machine: str) -> str:
+def _difference(run: Run, previous: str, command: str, machine: str) -> str:
     if run.machine != machine:
         return "other machine"
-    return "other options" if former != command else ""
+    return "other options" if previous != command else ""
 
 
 def _side_by_side(comparisons: Iterable[Comparison]) -> list[Comparison]:

@@ -38,20 +38,20 @@ class Lowest:
     """The minimum over the last one to two minutes, provided that values keep arriving."""
 
     def __init__(self) -> None:
-        self._present = self._former = math.inf
+        self._current = self._previous = math.inf
         self._period_ends_at = 0.0
 
     def note(self, value: float, now_s: float) -> None:
         """Record a value. `now_s` must come from a monotonic clock."""
         if now_s >= self._period_ends_at:
-            self._former, self._present = self._present, value
+            self._previous, self._current = self._current, value
             self._period_ends_at = now_s + PERIOD_S
-        self._present = min(self._present, value)
+        self._current = min(self._current, value)
 
     @property
     def value(self) -> float | None:
         """The lowest value. None if there was no value yet."""
-        found = min(self._present, self._former)
+        found = min(self._current, self._previous)
         return found if found < math.inf else None
 
 

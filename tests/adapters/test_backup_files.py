@@ -79,7 +79,7 @@ FULL = """
 
 @pytest.mark.root
 @pytest.mark.conformance("DB-11")
-def test_former_backup_stays_if_the_disk_is_full_or_read_only(tmp_path: Path) -> None:
+def test_previous_backup_stays_if_the_disk_is_full_or_read_only(tmp_path: Path) -> None:
     done = subprocess.run(
         ["unshare", "--mount", sys.executable, "-c", dedent(FULL), str(tmp_path)],
         capture_output=True, text=True, check=False, env={**os.environ, "PYTHONPATH": str(Path(__file__).parent)},

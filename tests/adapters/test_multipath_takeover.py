@@ -18,7 +18,7 @@ from quorate.adapters.scsi.commands import Conflict
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.runtime.overriding import override
 
-FORMER, NEW = 100, 200
+PREVIOUS, NEW = 100, 200
 CABLES = [plugged for plugged in itertools.product((True, False), repeat=3) if any(plugged)]
 Kind = type[SharedDisk]
 
@@ -33,19 +33,19 @@ class Scenario:
 
     def __init__(self, kind: Kind, cables: tuple[tuple[bool, ...], ...], beat: int) -> None:
         target = MemoryTarget()
-        self.former, self.new = (OpenDisk(*(target.path("") for _ in range(count))) for count in (3, 2))
+        self.previous, self.new = (OpenDisk(*(target.path("") for _ in range(count))) for count in (3, 2))
         self.kind, self.beat, self.is_taken, self.has_written = kind, beat, False, False
-        plug(self.former, cables[0])
-        kind(self.former).take(FORMER, 0)
-        plug(self.former, cables[1])
-        self.renew(FORMER)
-        plug(self.former, cables[2])
+        plug(self.previous, cables[0])
+        kind(self.previous).take(PREVIOUS, 0)
+        plug(self.previous, cables[1])
+        self.renew(PREVIOUS)
+        plug(self.previous, cables[2])
         self.seen = kind(self.new).reservation().key
 
     def renew(self, key: int = 0) -> None:
-        key = key or FORMER + self.beat
+        key = key or PREVIOUS + self.beat
         with contextlib.suppress(Conflict):
-            self.kind(self.former).renew(key, key + self.beat)
+            self.kind(self.previous).renew(key, key + self.beat)
 
     def take(self) -> None:
         with contextlib.suppress(Conflict):
@@ -53,7 +53,7 @@ class Scenario:
             self.is_taken = True
 
     def check(self) -> None:
-        self.has_written |= self.is_taken and True in self.former.writes()
+        self.has_written |= self.is_taken and True in self.previous.writes()
 
     def interrupt(self, disk: OpenDisk, work: Callable[[], None], step: int, other_work: Callable[[], None]) -> bool:
         """Do `other_work` before a step of `work`. Return False if `work` has fewer steps."""
@@ -73,13 +73,13 @@ class Scenario:
 
 def scenarios(kind: Kind) -> Iterator[Scenario]:
     """Yield every story after its end. A beat of 0 is a data disk, and 1 is a quorum disk."""
-    for cables, beat, former_waits in itertools.product(itertools.product(CABLES, repeat=3), (0, 1), (True, False)):
+    for cables, beat, previous_waits in itertools.product(itertools.product(CABLES, repeat=3), (0, 1), (True, False)):
         if not cables[0][0] or cables[0][1] < cables[0][2]:  # the others only have the paths in another order
             continue
         for step in itertools.count():
             scenario = Scenario(kind, cables, beat)
-            if former_waits:
-                was_interrupted = scenario.interrupt(scenario.former, scenario.renew, step, scenario.take)
+            if previous_waits:
+                was_interrupted = scenario.interrupt(scenario.previous, scenario.renew, step, scenario.take)
             else:
                 was_interrupted = scenario.interrupt(scenario.new, scenario.take, step, scenario.renew)
             if not was_interrupted:
@@ -88,7 +88,7 @@ def scenarios(kind: Kind) -> Iterator[Scenario]:
 
 
 @pytest.mark.slow
-def test_former_owner_never_writes_after_a_takeover_and_the_new_owner_does() -> None:
+def test_previous_owner_never_writes_after_a_takeover_and_the_new_owner_does() -> None:
     taken = 0
     for scenario in scenarios(SharedDisk):
         assert not scenario.has_written
@@ -122,7 +122,7 @@ class LooksOnlyBeforeItRegisters(SharedDisk):
 
 
 @pytest.mark.parametrize("broken", [LeavesOtherKeys, RegistersPathsInUse, LooksOnlyBeforeItRegisters])
-def test_former_owner_writes_if_one_of_the_three_rules_is_broken(broken: Kind) -> None:
+def test_previous_owner_writes_if_one_of_the_three_rules_is_broken(broken: Kind) -> None:
     assert any(scenario.has_written for scenario in scenarios(broken))
 
 
@@ -133,18 +133,18 @@ def test_path_gets_no_key_and_the_owner_keeps_the_disk_if_multipathd_does_not_an
     target = MemoryTarget()
     disk = OpenDisk(target.path(""), target.path(""))
     disk.paths[1].is_plugged, disk.paths[1].disable = False, fail  # type: ignore[method-assign]
-    SharedDisk(disk).take(FORMER, 0)
+    SharedDisk(disk).take(PREVIOUS, 0)
     disk.paths[1].is_plugged = True
-    assert (SharedDisk(disk).keep(FORMER), SharedDisk(disk).keys()) == (True, (FORMER,))
+    assert (SharedDisk(disk).keep(PREVIOUS), SharedDisk(disk).keys()) == (True, (PREVIOUS,))
 
 
 def test_disk_without_a_working_path_is_an_error_and_no_lost_reservation() -> None:
     target = MemoryTarget()
     disk = OpenDisk(target.path(""), target.path(""))
-    SharedDisk(disk).take(FORMER, 0)
+    SharedDisk(disk).take(PREVIOUS, 0)
     plug(disk, (False, False))
     with pytest.raises(OSError, match="pulled"):
-        SharedDisk(disk).keep(FORMER)
+        SharedDisk(disk).keep(PREVIOUS)
     assert disk.writes() == {True}, "the paths stay enabled, so that waiting writes go on when a cable is back"
 
 
@@ -153,8 +153,8 @@ def test_last_path_with_a_key_stays_enabled_if_it_fails() -> None:
     target = MemoryTarget()
     disk = OpenDisk(target.path(""), target.path(""))
     plug(disk, (True, False))
-    SharedDisk(disk).take(FORMER, 0)
+    SharedDisk(disk).take(PREVIOUS, 0)
     plug(disk, (False, True))
     with pytest.raises(Conflict):
-        SharedDisk(disk).renew(FORMER, FORMER + 1)
+        SharedDisk(disk).renew(PREVIOUS, PREVIOUS + 1)
     assert disk.writes() == {True}

@@ -47,13 +47,13 @@ def test_peer_that_no_network_reaches_is_logged_once_for_each_network(
 ) -> None:
     """A node that is off and known by former addresses alone: two lines at every look once filled the log."""
     owner, _ = cable
-    former = {"a": "203.0.113.2", "b": "203.0.113.3"}
+    previous = {"a": "203.0.113.2", "b": "203.0.113.3"}
 
     def look() -> None:
         fabric = FabricRoutes("100.64.9.1", {"a": owner.own}, managed=True)
         for now in range(20):
-            assert fabric.update(2, "100.64.9.2", former, ("a", "b"), ("a", "b"), now=float(now)) is None
-            fabric.restore({2: "100.64.9.2"}, {2: former})
+            assert fabric.update(2, "100.64.9.2", previous, ("a", "b"), ("a", "b"), now=float(now)) is None
+            fabric.restore({2: "100.64.9.2"}, {2: previous})
         fabric.close()
 
     owner.inside(look)

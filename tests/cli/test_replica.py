@@ -127,11 +127,11 @@ def test_unfinished_restart_says_what_goes_on_and_what_remains(
     line: CommandLine, database: ObedientDatabase, timeout: str, status: int
 ) -> None:
     database.hangs_at, database.interrupts = "restart 2", status == 130
-    former = signal.signal(signal.SIGINT, signal.default_int_handler)
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         shown = line.run("replica", "restart", "db", "--timeout", timeout, status=status)
     finally:
-        signal.signal(signal.SIGINT, former)
+        signal.signal(signal.SIGINT, previous)
     assert "the restart of the replica on node2 continues in the cluster" in shown
     assert "then run: quorate replica restart db --node node3 --wait; then run: quorate group move db --wait" in shown
 

@@ -92,8 +92,8 @@ def test_command_on_a_node_without_a_service_says_what_to_do(file_paths: FilePat
     file_paths.state.mkdir(parents=True)
     file_paths.identity.touch()
     if left_over:
-        with socket.socket(socket.AF_UNIX) as former:
-            former.bind(str(file_paths.service_socket))
+        with socket.socket(socket.AF_UNIX) as previous:
+            previous.bind(str(file_paths.service_socket))
     told = CliRunner().invoke(main, ["group", "list"], env={"QUORATE_ROOT": str(file_paths.root)})
     assert (told.exit_code, "[service_not_answering" in told.stderr) == (4, True), told.stderr
     assert "on another node" in told.stderr

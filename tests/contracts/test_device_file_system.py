@@ -164,16 +164,16 @@ async def test_mount_ends_with_the_last_killed_process_and_no_claim_succeeds_bef
         "print(DiskFileSystem(sys.argv[1]).attach(), flush=True); sys.stdin.read()"
     )
     one, pipe = Node(target, devices[0]), asyncio.subprocess.PIPE
-    former = await asyncio.create_subprocess_exec(sys.executable, "-c", script, one.device, stdin=pipe, stdout=pipe)
+    previous = await asyncio.create_subprocess_exec(sys.executable, "-c", script, one.device, stdin=pipe, stdout=pipe)
     try:
-        assert former.stdout is not None
-        assert await former.stdout.readline()
+        assert previous.stdout is not None
+        assert await previous.stdout.readline()
         with pytest.raises(StorageLost, match="still in use"):
             await one.disk.claim("c-1", 1, unchanged_claim=None, newest=NOTHING)
         assert Reservations(one.session).keys() == ()
     finally:
-        former.kill()
-        await former.communicate()
+        previous.kill()
+        await previous.communicate()
     assert is_released(one.device)
     await (await one.claim()).give_up()
 

@@ -482,7 +482,9 @@ def test_claim_can_be_read_back_and_an_incomplete_one_is_refused() -> None:
 
 @pytest.mark.root
 @pytest.mark.needs("iscsi")
-async def test_former_holder_can_no_longer_renew_after_another_node_took_the_device(device_world: DeviceWorld) -> None:
+async def test_previous_holder_can_no_longer_renew_after_another_node_took_the_device(
+    device_world: DeviceWorld,
+) -> None:
     sleeper = await claimed(device_world, 1)
     await sleeper.renew(Progress(1, 1))
     seen = (await device_world.way(2).evidence()).claim

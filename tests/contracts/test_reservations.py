@@ -68,7 +68,7 @@ def test_one_path_has_the_reservation_and_no_other_path_can_write(target: Target
     assert one.reservation().key == TWO
 
 
-def test_preemption_takes_the_reservation_and_blocks_the_former_holder(target: Target) -> None:
+def test_preemption_takes_the_reservation_and_blocks_the_previous_holder(target: Target) -> None:
     path_one, path_two = target.path("one"), target.path("two")
     one, two = Reservations(path_one), Reservations(path_two)
     one.register(ONE)
@@ -109,7 +109,7 @@ def two_paths(target: Target, name: str) -> OpenDisk:
     return OpenDisk(target.path(name), target.path(name))
 
 
-def test_owner_writes_on_all_its_paths_and_the_former_owner_on_none(target: Target) -> None:
+def test_owner_writes_on_all_its_paths_and_the_previous_owner_on_none(target: Target) -> None:
     one, two, single = two_paths(target, "one"), two_paths(target, "two"), OpenDisk(target.path("single"))
     SharedDisk(one).take(ONE, 0)
     assert (one.writes(), two.writes(), SharedDisk(one).keep(ONE)) == ({True}, {False}, True)

@@ -84,9 +84,9 @@ async def test_callback_counts_for_the_caller_and_ends_with_the_job() -> None:
         finally:
             ended.set()
 
-    former = cpu_account.set(steps_s.append)
+    previous = cpu_account.set(steps_s.append)
     job = asyncio.create_task(MemoryWorker().run(methodcaller("__call__"), by_reference(read)))
-    cpu_account.reset(former)
+    cpu_account.reset(previous)
     await began.wait()
     assert sum(steps_s) >= 0.02
     job.cancel()

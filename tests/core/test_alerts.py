@@ -161,7 +161,7 @@ def test_message_that_fails_is_sent_again_with_growing_pauses_until_it_is_given_
         if cluster.told(float(now_s), "no answer"):
             times.append(now_s)
     assert times[:4] == [10, 20, 40, 80]
-    assert max(later - former for former, later in pairwise(times)) == 600
+    assert max(later - previous for previous, later in pairwise(times)) == 600
     assert len(times) == MOST_TRIES
 
 

@@ -48,7 +48,7 @@ def test_new_keys_are_kept_if_their_maker_is_lost_but_another_node_has_them() ->
     assert next_state(KeyChange(number=2, node_in_turn=1), reached, (2, 3)) == KeyChange(number=2, node_in_turn=3)
 
 
-def test_new_key_replacement_can_start_before_the_former_one_has_finished() -> None:
+def test_new_key_replacement_can_start_before_the_previous_one_has_finished() -> None:
     begun = next_replacement(KeyChange(number=4, step="send", node_in_turn=2))
     assert begun == KeyChange(number=5)
     reached = dict.fromkeys(UP, KeyFact(number=4, step="send"))
@@ -74,6 +74,6 @@ def test_key_replacement_continues_only_when_all_nodes_that_are_up_took_the_step
 
 
 @pytest.mark.parametrize(("number", "step", "taken"), [(2, "accept", False), (2, "send", True), (3, "accept", True)])
-def test_later_key_replacement_counts_for_every_step_of_a_former_one(number: int, step: str, taken: bool) -> None:
+def test_later_key_replacement_counts_for_every_step_of_a_previous_one(number: int, step: str, taken: bool) -> None:
     fact = KeyFact(number=number, step=step)  # type: ignore[arg-type]
     assert fact.has_taken(KeyChange(number=2, step="send")) is taken

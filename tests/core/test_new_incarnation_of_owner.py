@@ -6,7 +6,7 @@ from quorate.core.group_run import BringOnline, GroupRun
 from quorate.model.resources.workload import Assignment, GroupIntent, ResourceSpec
 
 
-def test_resource_of_a_former_incarnation_is_not_reported_as_online() -> None:
+def test_resource_of_a_previous_incarnation_is_not_reported_as_online() -> None:
     run, members = GroupRun("g"), {"r": ResourceSpec(id="r", name="r", type="t", group="g")}
 
     def step(incarnation: str, number: int) -> tuple[str, bool]:

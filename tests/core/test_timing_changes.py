@@ -24,10 +24,10 @@ from quorate.model.quorum.store_member import MemberFact
 WALL_S = 1e9
 
 
-def changing(former: ProfileName, new: ProfileName, lease: Timings, *elections_ms: int) -> Cluster:
+def changing(previous: ProfileName, new: ProfileName, lease: Timings, *elections_ms: int) -> Cluster:
     """Return voters whose members run with these election timeouts, and whose records have the times of `lease`."""
     cluster = Cluster(len(elections_ms))
-    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", profile=new, settled_profile=former))
+    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", profile=new, settled_profile=previous))
     for node, found_ms in enumerate(elections_ms, 1):
         cluster.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
         cluster.put(keys.member(node), with_times(cluster.view.authority.members[node].record, lease.lease_times))

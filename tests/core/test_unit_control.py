@@ -54,7 +54,7 @@ def test_group_with_a_unit_starts_only_after_every_node_has_control_of_the_unit(
     assert waits_for(cluster) is None
 
 
-def test_report_of_a_former_incarnation_does_not_count_as_control_of_a_unit(cluster: Cluster) -> None:
+def test_report_of_a_previous_incarnation_does_not_count_as_control_of_a_unit(cluster: Cluster) -> None:
     for node in (1, 2, 3):
         report(cluster, node, "controlled")
     report(cluster, 3, "controlled", incarnation="3.former")

@@ -347,9 +347,9 @@ class GroupStage(Stage):
         """Return what the database records about the last change of the owner."""
         now = self.cluster.view.assignments[name].record
         view = self.cluster.view
-        former = node_name(view, now.former) if now.former else "nobody"
+        previous = node_name(view, now.former) if now.former else "nobody"
         ago = _time(self.cluster.wall_s() - now.at_s)
-        return [f"{name}: on {node_name(view, now.owner)}, before that on {former}, {ago} ago, {now.cause}"]
+        return [f"{name}: on {node_name(view, now.owner)}, before that on {previous}, {ago} ago, {now.cause}"]
 
     def intended(self, name: str) -> Iterable[str]:
         """Return the desired states, which can differ from the present ones."""

@@ -157,9 +157,9 @@ class ResourceStage(Stage):
     def service_restarts(self) -> Iterable[str]:
         """The hosts continue. The new service reads its last fact and the inventory."""
         assert self.fact is not None
-        former, self.run = self.run, GroupRun("g")
+        previous, self.run = self.run, GroupRun("g")
         self.run.resume(self.fact, self.now, self._wall())
-        for name, known in former.resources.items():
+        for name, known in previous.resources.items():
             self.run.reported(name, known.state, known.detail, known.flags)
         return self.settle()
 

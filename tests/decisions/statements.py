@@ -399,8 +399,8 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     ),
     r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)": lambda t, at: any(abs(_utc_s(at) - at_s) < SLACK_S for at_s in t.failures()),
     r"^\d+  +\S+ \S+  +(n\d.*?)  +(?=(\S.*))": _incident_row,
-    r"^  {G}  +{N}(?: \(evicted\))?  +{N}  +(online|failed|on hold)  ": lambda t, g, former, n, outcome: (
-        t.came_online(g, former)
+    r"^  {G}  +{N}(?: \(evicted\))?  +{N}  +(online|failed|on hold)  ": lambda t, g, previous, n, outcome: (
+        t.came_online(g, previous)
         and {"online": t.came_online(g, n), "failed": t.ever_failed(g, n), "on hold": not t.came_online(g, n)}[outcome]
     ),
     r"^  (\d+) ms  +{N}  +(?:sends its last heartbeat|is declared down)": lambda t, ms, n: t.is_step(

@@ -62,8 +62,8 @@ class _Clock:
             return self._shown_s
         real_s = time.monotonic()
         if (passed_s := real_s - self._checked_s) >= CHECK_INTERVAL_S:
-            former, self._waits_s, self._checked_s = self._waits_s, _cpu_waits_s(), real_s
-            self._carried_s += max([0.0, *(wait_s - former.get(one, 0.0) for one, wait_s in self._waits_s.items())])
+            previous, self._waits_s, self._checked_s = self._waits_s, _cpu_waits_s(), real_s
+            self._carried_s += max([0.0, *(wait_s - previous.get(one, 0.0) for one, wait_s in self._waits_s.items())])
             lost_s = min(self._carried_s, passed_s * (1 - SLOWEST))
             self._carried_s = min(self._carried_s - lost_s, MOST_CARRIED_S)
             self._ahead_s -= lost_s

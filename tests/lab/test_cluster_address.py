@@ -15,7 +15,7 @@ from quorate.runtime.own_programs import python_module
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("curl")]
 
 ADDRESS = "10.77.9.200"
-FORMER_ADDRESS = "10.77.9.201"
+PREVIOUS_ADDRESS = "10.77.9.201"
 PROBED_DURING_COMMAND = """
 import contextlib, socket, subprocess, sys
 packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(0x0806))
@@ -54,9 +54,9 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
         cluster.scenario.cli("node3", *command.split())
 
     with under_watch(cluster):
-        quorate(f"cluster set address={FORMER_ADDRESS} --wait")
+        quorate(f"cluster set address={PREVIOUS_ADDRESS} --wait")
         quorate("group delete --stop cluster --yes")
-        quorate(f"cluster set address={FORMER_ADDRESS} --wait")  # the group has its former id again
+        quorate(f"cluster set address={PREVIOUS_ADDRESS} --wait")  # the group has its former id again
         quorate(f"cluster set address={ADDRESS} --wait")
         quorate(f"user certificate ann --role viewer --directory {profile}")
         cluster.scenario.until("the client is answered", lambda: bool(answered_by()))

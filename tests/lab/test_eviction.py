@@ -171,9 +171,11 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
     assert "store_would_lose_majority" in refused(lab, 1, "node", "evict", "node2"), "one of two would be up"
     quorate_output(lab, 1, "node", "evict", "node3", "--wait", "--reason", "burnt")
     until_voting(lab, "node1", "node2")
-    former = (root(lab, 3) / "var/lib/quorate/pki/node-ca.pem").read_text()
+    previous = (root(lab, 3) / "var/lib/quorate/pki/node-ca.pem").read_text()
     until(
-        "the keys that the machine has are refused", lambda: former not in accepted(lab, 1) + accepted(lab, 2), LIMIT_S
+        "the keys that the machine has are refused",
+        lambda: previous not in accepted(lab, 1) + accepted(lab, 2),
+        LIMIT_S,
     )
     for number in (1, 2):
         until("its certificates open nothing", lambda n=number: opens_database(lab, n, *forged) == [False] * 2, LIMIT_S)  # type: ignore[misc]

@@ -58,7 +58,7 @@ def test_blocked_move_completes_when_the_stop_failure_action_becomes_end(lab: La
 
 def test_stop_failure_action_fence_moves_the_group_and_readmits_its_node(lab: Lab) -> None:
     quorate_output(lab, 1, "resource", "set", "part", "--stop-failure-action", "fence")
-    former = shown(lab, "node", "show", "node2")["incarnation"]
+    previous = shown(lab, "node", "show", "node2")["incarnation"]
     obstacle(lab).touch()
     quorate_output(lab, 1, "group", "move", "app", "--to", "node3")
     until(
@@ -66,4 +66,4 @@ def test_stop_failure_action_fence_moves_the_group_and_readmits_its_node(lab: La
     )
     obstacle(lab).unlink()
     until("node2 is back", lambda: shown(lab, "node", "show", "node2").get("state") == "up", LIMIT_S)
-    assert shown(lab, "node", "show", "node2")["incarnation"] != former
+    assert shown(lab, "node", "show", "node2")["incarnation"] != previous

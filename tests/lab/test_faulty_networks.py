@@ -327,7 +327,7 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
         cluster.until_answering(PREFERRED_NODE)  # the group may still be moving back after the previous test
         cluster.scenario.cli("node1", "group", "move", GROUP, "--to", "node3", "--wait")
         stop(cluster, "node2")
-        retired = former_members(cluster, "node3")
+        retired = previous_members(cluster, "node3")
         own = take_snapshot(cluster, "node2")
         set_back(cluster, "node2", state(cluster, "node3"))
         cluster.scenario.cli("node1", "group", "set", GROUP, "description=younger than the copy")
@@ -347,7 +347,7 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
         until("the copy is forgotten", lambda: "node_claimed_twice" not in problems(cluster), LIMIT_S)
         assert cluster.states("node1").get("node3") == "up"
         assert cluster.owners_since(began_s) == [], "the original keeps its groups"
-        assert former_members(cluster, "node3") == retired, "and its member of the store"
+        assert previous_members(cluster, "node3") == retired, "and its member of the store"
 
 
 def describes(cluster: Cluster, node: str, text: str) -> bool:
@@ -382,7 +382,7 @@ def copied_values(cluster: Cluster, node: str) -> str:
     return str(read_archive(copy.read_bytes(), str(copy))) if copy.exists() else ""
 
 
-def former_members(cluster: Cluster, node: str) -> set[str]:
+def previous_members(cluster: Cluster, node: str) -> set[str]:
     """Return the folders of former members of the database on that machine."""
     return {path.name for path in (state(cluster, node) / "store").glob("*.retired-*")}
 

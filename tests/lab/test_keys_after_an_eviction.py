@@ -44,14 +44,14 @@ def test_node_that_was_off_and_administrator_reconnect_after_keys_are_replaced(l
     )
     assert from_outside(tmp_path) == 0
     accepted = [lab.directory / f"node{n}/root/var/lib/quorate/pki/node-ca.pem" for n in (1, 2, 4)]
-    former = accepted[0].read_text()
+    previous = accepted[0].read_text()
     lab.power_off(2)
     until("node2 is missed", lambda: voters_up(lab) == ["node1", "node3", "node4"], LIMIT_S)
     quorate_output(lab, 1, "node", "evict", "node3", "--wait")
-    until("node1 refuses the old keys", lambda: former not in accepted[0].read_text(), LIMIT_S)
-    until("node4 refuses the old keys", lambda: former not in accepted[2].read_text(), LIMIT_S)
-    assert former in accepted[1].read_text(), "node2 was off"
+    until("node1 refuses the old keys", lambda: previous not in accepted[0].read_text(), LIMIT_S)
+    until("node4 refuses the old keys", lambda: previous not in accepted[2].read_text(), LIMIT_S)
+    assert previous in accepted[1].read_text(), "node2 was off"
     assert from_outside(tmp_path) == 0, "her certificate was signed with a key that is gone"
     lab.power_on(2, PROGRAM)
     until("node2 votes again", lambda: voters_up(lab) == ["node1", "node2", "node4"], LIMIT_S)
-    assert former not in accepted[1].read_text()
+    assert previous not in accepted[1].read_text()

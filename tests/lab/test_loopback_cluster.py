@@ -343,7 +343,7 @@ def test_groups_and_resources_keep_their_state_when_the_whole_cluster_restarts(
         *(lab, 1, "resource", "create", f"{idle} sleeper", "--group", idle, *A_PROGRAM),
         *("--set", "command_line=/bin/sleep 86398.5"),
     )
-    former = incarnations_up(lab)
+    previous = incarnations_up(lab)
     if cleanly:  # the other node then has no majority, and cannot record that it leaves
         quorate_output(lab, 2, "node", "stop", "node2", "--wait")
         until("the node has ended", lambda: not lab.backend.processes(lab.machine(2)))
@@ -355,7 +355,7 @@ def test_groups_and_resources_keep_their_state_when_the_whole_cluster_restarts(
     # The status proves nothing at first: the database still has the state from before the restart.
     until("the group runs again", lambda: bool(sleepers(lab, 1) + sleepers(lab, 2)), LIMIT_S)
     assert len(sleepers(lab, 1) + sleepers(lab, 2)) == 1
-    until("both nodes are admitted again", lambda: len(incarnations_up(lab) - former) == 2, LIMIT_S)
+    until("both nodes are admitted again", lambda: len(incarnations_up(lab) - previous) == 2, LIMIT_S)
     group = json.loads(quorate_output(lab, 1, "group", "show", idle, "--json"))
     assert (group["state"], group["desired_state"]) == ("offline", "offline")
     group = json.loads(quorate_output(lab, 1, "group", "show", "app", "--json"))

@@ -114,7 +114,7 @@ def answer_of(scenario: Scenario, node: object, statement: str) -> str:
 def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Scenario) -> None:
     trial, lab = ReplicaTrial(scenario, "db", random.Random(1)), scenario.lab
     trial.wait_for_replicas()
-    former = primary_of(scenario)
+    previous = primary_of(scenario)
     servers = [
         pid
         for machine in lab.plan.node_machines
@@ -123,20 +123,20 @@ def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Sc
     assert len(servers) == 3
     with frozen_by_a_silence(lab, servers, 4.0):
         pass
-    assert answer_of(scenario, former, "CREATE TABLE after_silence ()") == ""
+    assert answer_of(scenario, previous, "CREATE TABLE after_silence ()") == ""
     trial.wait_for_replicas()
-    assert (primary_of(scenario), all(map(can_run, servers))) == (former, True)
+    assert (primary_of(scenario), all(map(can_run, servers))) == (previous, True)
 
 
 @pytest.mark.soak
 def test_primary_stays_on_its_node_although_five_queries_are_killed(scenario: Scenario) -> None:
     ReplicaTrial(scenario, "db", random.Random(1)).wait_for_replicas()
-    former = primary_of(scenario)
+    previous = primary_of(scenario)
     kill = f"SELECT pg_sleep({STEADY_S + 1}); COPY (SELECT) TO PROGRAM 'kill -9 \\$PPID'"
     for _ in range(5):
-        assert "connection to server was lost" in answer_of(scenario, former, kill)
+        assert "connection to server was lost" in answer_of(scenario, previous, kill)
         scenario.until(
-            "it is primary again", lambda: answer_of(scenario, former, "SELECT pg_is_in_recovery()") == "f\n"
+            "it is primary again", lambda: answer_of(scenario, previous, "SELECT pg_is_in_recovery()") == "f\n"
         )
     assert "was terminated by signal 9" in scenario.cli(1, "resource", "show", "postgres")
 
@@ -146,13 +146,13 @@ def test_client_with_a_list_of_hosts_passes_a_frozen_primary(scenario: Scenario)
     """The kernel accepts a connection for the frozen server, which then says nothing."""
     trial, lab = ReplicaTrial(scenario, "db", random.Random(1)), scenario.lab
     trial.wait_for_replicas()
-    former = lab.machine(str(primary_of(scenario)))
-    (server,) = group_processes(lab, former, lambda line: line.partition(b"\0")[0].endswith(b"/bin/postgres"))
-    others = [machine for machine in lab.plan.node_machines if machine != former]
-    lab.cut(former.name, "others", networks=("a", "b"))
+    previous = lab.machine(str(primary_of(scenario)))
+    (server,) = group_processes(lab, previous, lambda line: line.partition(b"\0")[0].endswith(b"/bin/postgres"))
+    others = [machine for machine in lab.plan.node_machines if machine != previous]
+    lab.cut(previous.name, "others", networks=("a", "b"))
     try:
         scenario.until("the former primary is frozen", lambda: not can_run(server))
-        hosts = ",".join(f"10.77.9.{machine.number}" for machine in (former, *others))
+        hosts = ",".join(f"10.77.9.{machine.number}" for machine in (previous, *others))
         source = f"host={hosts} user=postgres connect_timeout=2 target_session_attrs=read-write"
         ask = f"psql '{source}' -XAtqc 'SELECT 1' 2>&1 || true"
         assert "timeout expired" in shell_on(scenario, "client", ask.replace(hosts, hosts.partition(",")[0]))
@@ -166,13 +166,13 @@ def test_client_with_a_list_of_hosts_passes_a_frozen_primary(scenario: Scenario)
 def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
-    former = primary_of(scenario)
+    previous = primary_of(scenario)
     scenario.cli(1, "group", "stop", "db", "--wait")
-    shell_on(scenario, former, f"cp -a {DISK}/data {DISK}/old")
+    shell_on(scenario, previous, f"cp -a {DISK}/data {DISK}/old")
     scenario.cli(1, "group", "start", "db", "--wait")
-    assert answer_of(scenario, former, "CREATE TABLE later AS SELECT 'arrived'") == ""
+    assert answer_of(scenario, previous, "CREATE TABLE later AS SELECT 'arrived'") == ""
     scenario.cli(1, "group", "stop", "db", "--wait")
-    shell_on(scenario, former, f"mv {DISK}/data {DISK}/new && mv {DISK}/old {DISK}/data")
+    shell_on(scenario, previous, f"mv {DISK}/data {DISK}/new && mv {DISK}/old {DISK}/data")
     scenario.cli(1, "group", "start", "db")
     scenario.until("the database is online", lambda: primary_of(scenario) is not None, 50.0)
     assert answer_of(scenario, primary_of(scenario), "TABLE later") == "arrived\n"
@@ -183,16 +183,16 @@ def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenari
 def test_primary_runs_on_during_an_upgrade_of_its_node_and_can_move_afterwards(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
-    former, question = str(primary_of(scenario)), "SELECT pg_postmaster_start_time()"
-    began = answer_of(scenario, former, question)
-    scenario.cli(1, "node", "upgrade", former, "--wait")
+    previous, question = str(primary_of(scenario)), "SELECT pg_postmaster_start_time()"
+    began = answer_of(scenario, previous, question)
+    scenario.cli(1, "node", "upgrade", previous, "--wait")
     scenario.cli(1, "resource", "set", "postgres", "--standbys", "1")  # the primary must still get its orders
     counted = "SELECT count(*) FROM pg_stat_replication WHERE sync_priority > 0"
-    scenario.until("one replica counts", lambda: answer_of(scenario, former, counted) == "1\n")
-    assert answer_of(scenario, former, question) == began
+    scenario.until("one replica counts", lambda: answer_of(scenario, previous, counted) == "1\n")
+    assert answer_of(scenario, previous, question) == began
     scenario.cli(1, "resource", "set", "postgres", "--standbys", "2")
     trial.wait_for_replicas()
-    scenario.cli(1, "group", "move", "db", "--to", "node2" if former != "node2" else "node3", "--wait")
+    scenario.cli(1, "group", "move", "db", "--to", "node2" if previous != "node2" else "node3", "--wait")
     trial.wait_for_replicas()
 
 
@@ -201,11 +201,11 @@ def test_replicas_get_a_new_authority_with_the_keys_of_the_cluster(scenario: Sce
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     primary, question = primary_of(scenario), "SELECT issuer_dn FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)"
-    (former,) = set(answer_of(scenario, primary, question).splitlines())
+    (previous,) = set(answer_of(scenario, primary, question).splitlines())
 
     def has_new_certificates() -> bool:
         issuers = answer_of(scenario, primary, question).splitlines()
-        return len(issuers) == 2 and former not in issuers
+        return len(issuers) == 2 and previous not in issuers
 
     with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
         scenario.cli(1, "cluster", "replace-keys", "--wait")
@@ -282,17 +282,17 @@ def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> No
 def test_move_goes_back_if_the_group_fails_after_the_promotion(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
-    former = primary_of(scenario)
-    target = "node2" if former != "node2" else "node3"
-    shell_on(scenario, former, f"cp /bin/sleep {DISK}/program")
+    previous = primary_of(scenario)
+    target = "node2" if previous != "node2" else "node3"
+    shell_on(scenario, previous, f"cp /bin/sleep {DISK}/program")
     program = ("--type", "generic_application", "--set", "user=root", "--set", f"command_line={DISK}/program infinity")
     scenario.cli(1, "resource", "create", "app", "--group", "db", *program, "--depends-on", "[postgres]")
     scenario.cli(1, "group", "start", "db", "--wait")
     with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
-        with pytest.raises(LabError, match=f"could not start on {target}.*it runs on {former}"):
+        with pytest.raises(LabError, match=f"could not start on {target}.*it runs on {previous}"):
             scenario.cli(1, "group", "move", "db", "--to", target, "--wait")
         trial.wait_for_replicas()
-        assert primary_of(scenario) == former
+        assert primary_of(scenario) == previous
         assert clients.can_write()
         check_nothing_lost(clients.lost())
     scenario.cli(1, "resource", "stop", "app", "--wait")
@@ -393,11 +393,11 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             shell("node1", f"rm {DISK}/other")
             trial.wait_for_replicas()
 
-            former = owner()
+            previous = owner()
             scenario.cli(1, "group", "stop", "db", "--wait")
-            shell(former, f"rm -r {DISK}/data")
+            shell(previous, f"rm -r {DISK}/data")
             scenario.cli(1, "group", "start", "db")
-            scenario.until("the group leaves the node without data", lambda: owner() not in {"", former}, 60)
+            scenario.until("the group leaves the node without data", lambda: owner() not in {"", previous}, 60)
             assert clients.can_write()
             check_nothing_lost(clients.lost())
             trial.wait_for_replicas()

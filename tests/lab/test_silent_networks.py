@@ -104,7 +104,7 @@ def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cl
 
 
 @contextlib.contextmanager
-def with_setting(cluster: Cluster, name: str, value: str, former: str) -> Iterator[None]:
+def with_setting(cluster: Cluster, name: str, value: str, previous: str) -> Iterator[None]:
     """Change the timings and change them back. The web server must keep its process, and each node its incarnation."""
     with under_watch(cluster):
         kept, began_s = server(cluster), boot_time_s()
@@ -115,7 +115,7 @@ def with_setting(cluster: Cluster, name: str, value: str, former: str) -> Iterat
         finally:
             cluster.restore()
             recipe = cluster.lab.recipe(lambda _: None, PROGRAM)  # the restart of a member can cause an election
-            recipe.run_with_retries(cluster.lab.machine(1), "cluster", "set", f"{name}={former}")
+            recipe.run_with_retries(cluster.lab.machine(1), "cluster", "set", f"{name}={previous}")
         until("the leases are short again", lambda: max(left_s(cluster)) <= cluster.timings.lease_s, 120.0)
         assert (server(cluster), cluster.owners_since(began_s)) == (kept, [])
         assert {node: cluster.lease(node).incarnation_hash for node in NODES} == incarnations

@@ -175,14 +175,14 @@ def test_unit_can_be_started_by_everybody_after_its_resource_was_deleted(lab: La
 @variant
 def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(lab: Lab) -> None:
     output(lab, "sh", "-c", "touch /etc/kept && sync /etc")
-    former = incarnations_up(lab)
+    previous = incarnations_up(lab)
     lab.power_off(1)
     until("node2 has lost its lease", lambda: "_and_lease_over" in str(shown(lab, "status", on=2)), LIMIT_S)
     lab.power_on(1)
     assert output(lab, "ls", "/etc/kept") == "/etc/kept"
     assert not Path("/etc/kept").exists()
     # Without a majority, nobody could record the end of node1's incarnation. Node2 was only suspended.
-    until("both nodes are up again", lambda: len(now := incarnations_up(lab)) == 2 and now != former, LIMIT_S)
+    until("both nodes are up again", lambda: len(now := incarnations_up(lab)) == 2 and now != previous, LIMIT_S)
 
 
 @variant

@@ -48,7 +48,7 @@ def nodes(lab: Lab) -> dict[str, str]:
 
 
 def test_role_creates_extends_and_upgrades_a_cluster_and_changes_nothing_the_second_time(tmp_path: Path) -> None:
-    former, newer = (build_package(tmp_path, version, "--local") for version in ("0.1", "0.2"))
+    previous, newer = (build_package(tmp_path, version, "--local") for version in ("0.1", "0.2"))
     (playbook,) = re.findall(
         r"^```yaml\n(.*?)^```", (ROOT / "docs/howto/ansible.md").read_text(), re.DOTALL | re.MULTILINE
     )
@@ -57,12 +57,12 @@ def test_role_creates_extends_and_upgrades_a_cluster_and_changes_nothing_the_sec
     with with_systemd("ansible", 3) as lab:
         allow_logins(lab, 1)
         execute(lab, 1, f"cp {tmp_path}/site.yml {tmp_path}/cluster.yaml /root")
-        assert "not have the checksum" in play(lab, former, "n1", "-e quorate_package_sha256=", status=2)[1]
+        assert "not have the checksum" in play(lab, previous, "n1", "-e quorate_package_sha256=", status=2)[1]
         execute(lab, 1, "dpkg --status quorate", status=1)
-        assert "A new cluster needs all hosts" in play(lab, former, "n1,n2", "--limit n2", status=2)[1]
-        _, output = play(lab, former, "n1,n2", "-vv")
+        assert "A new cluster needs all hosts" in play(lab, previous, "n1,n2", "--limit n2", status=2)[1]
+        _, output = play(lab, previous, "n1,n2", "-vv")
         assert "q1-" not in output, "no token is shown"
-        assert play(lab, former, "n3,n2,n1")[0] > 0, "a new host joins, also if it comes first"
+        assert play(lab, previous, "n3,n2,n1")[0] > 0, "a new host joins, also if it comes first"
         assert nodes(lab) == {"n1": "0.1", "n2": "0.1", "n3": "0.1"}
         programs = [execute(lab, number, "pgrep -x sleep || true") for number in (1, 2, 3)]
         assert len("".join(programs).split()) == 1

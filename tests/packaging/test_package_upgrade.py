@@ -21,7 +21,7 @@ pytestmark = [
     pytest.mark.needs("systemd", "man", "procps"),
 ]
 
-FORMER, NEWER = "0.1", "0.2"
+PREVIOUS, NEWER = "0.1", "0.2"
 LIMIT_S = 60.0
 SLEEPER = "pgrep -x sleep"
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86397.5"'
@@ -30,7 +30,7 @@ A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/b
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """One node that runs the former version, and has a group that is online."""
-    package = build_package(tmp_path_factory.mktemp("packages"), FORMER, "--local")
+    package = build_package(tmp_path_factory.mktemp("packages"), PREVIOUS, "--local")
     with with_systemd("package", 1) as made:
         execute(made, 1, "rm -f /var/lib/man-db/auto-update")  # the index of all manuals takes seconds
         install(made, 1, package)
@@ -85,13 +85,13 @@ def test_node_stops_before_the_services_that_its_disks_need(lab: Lab) -> None:
 @variant
 def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: Lab, tmp_path: Path) -> None:
     before = processes(lab)
-    assert set(before.values()) == {FORMER}
+    assert set(before.values()) == {PREVIOUS}
     install(lab, 1, build_package(tmp_path, NEWER, "--local"))
     assert processes(lab) == before
     lab.kill(1, ["service"])
     lab.kill(1, ["host"])
     until("the node runs completely", lambda: len(processes(lab)) == len(before), LIMIT_S)
-    assert set(processes(lab).values()) == {FORMER}, "a process that starts again has the version of its node"
+    assert set(processes(lab).values()) == {PREVIOUS}, "a process that starts again has the version of its node"
     until(
         "the status names the newer version",
         lambda: f"use {NEWER}, while all groups keep running" in status(lab),
@@ -103,10 +103,10 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
     execute(lab, 1, f"cd /usr/lib/quorate; {broken}; ln -sfn 0.3 current")
     refused = execute(lab, 1, f"/usr/lib/quorate/{NEWER}/bin/quorate node upgrade --wait", status=1)
     assert "the next release does not start: broken" in refused
-    assert set(processes(lab).values()) == {FORMER}
+    assert set(processes(lab).values()) == {PREVIOUS}
     execute(lab, 1, f"cd /usr/lib/quorate; ln -sfn {NEWER} current; rm -r 0.3; systemctl reload quorate")
     old = "only the host of the group is old, and the database member, whose etcd has not changed"
-    until(old, lambda: sorted(processes(lab).values()).count(FORMER) == 2, LIMIT_S)
+    until(old, lambda: sorted(processes(lab).values()).count(PREVIOUS) == 2, LIMIT_S)
     assert execute(lab, 1, SLEEPER) == program, "the program runs on"
     assert "to use" not in status(lab)
     upgrade = "quorate cluster upgrade --timeout 0 --command 'echo {node} {address}' 2>&1"

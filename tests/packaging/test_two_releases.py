@@ -27,17 +27,17 @@ pytestmark = [
     pytest.mark.needs("systemd", "git", "postgresql", "pgbackrest", "redis", "procps"),
 ]
 
-FORMER_COMMIT = "8c715fb4f5333702dd525db3ca9f42c1caa239b6"
+PREVIOUS_COMMIT = "8c715fb4f5333702dd525db3ca9f42c1caa239b6"
 """The previous release. Its package gets the Python and the etcd of the distribution."""
-FORMER, NEWER = "0.1", "0.2"
+PREVIOUS, NEWER = "0.1", "0.2"
 LIMIT_S = 120.0
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86396.5"'
 
 
-def former_sources(directory: Path) -> Path:
+def previous_sources(directory: Path) -> Path:
     """Return a folder with the earlier release, which uses the libraries of this environment."""
     directory.mkdir()
-    archive = subprocess.run(["git", "archive", FORMER_COMMIT], cwd=ROOT, capture_output=True, check=True).stdout
+    archive = subprocess.run(["git", "archive", PREVIOUS_COMMIT], cwd=ROOT, capture_output=True, check=True).stdout
     subprocess.run(["tar", "-x"], cwd=directory, input=archive, check=True)
     (directory / ".venv").symlink_to(ROOT / ".venv")
     return directory
@@ -58,9 +58,9 @@ def move_to_each(lab: Lab, asked: int) -> None:
 
 
 @pytest.fixture(scope="module")
-def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def previous(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("former")
-    return build_package(directory, FORMER, "--local", sources=former_sources(directory / "sources"))
+    return build_package(directory, PREVIOUS, "--local", sources=previous_sources(directory / "sources"))
 
 
 @pytest.fixture(scope="module")
@@ -80,8 +80,8 @@ def cluster_of(package: Path) -> Iterator[Lab]:
             print(execute(lab, 1, "quorate status; quorate history list; true"))
 
 
-def test_two_releases_work_together_until_every_node_uses_the_newer_one(former: Path, newer: Path) -> None:
-    with cluster_of(former) as lab:
+def test_two_releases_work_together_until_every_node_uses_the_newer_one(previous: Path, newer: Path) -> None:
+    with cluster_of(previous) as lab:
         execute(lab, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
         execute(lab, 1, "quorate group start app --wait")
         monitor = "quorate alert create monitor --webhook http://127.0.0.1:9/ --alive-every 1h"
@@ -116,9 +116,9 @@ def sql(lab: Lab, statement: str) -> str:
     return execute(lab, 1, f'timeout 60 psql -U postgres -XAtq -h {ADDRESS} -c "{statement}"').strip()
 
 
-def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(former: Path, newer: Path) -> None:
+def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(previous: Path, newer: Path) -> None:
     """The standby of the agent shares its resource host with a program, so this host outlives the upgrade."""
-    with cluster_of(former) as lab:
+    with cluster_of(previous) as lab:
         for number in (1, 2, 3):
             execute(lab, number, f"{REDIS_FOR_AGENT} install -d -o postgres {SHARED_POINT}/backups")
         for words in (

@@ -219,7 +219,7 @@ def test_setuid_programs_and_devices_work_only_if_the_options_allow_them(
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
-def test_process_that_has_the_number_of_a_former_holder_gets_no_signal(disk: tuple[str, str], tmp_path: Path) -> None:
+def test_process_that_has_the_number_of_a_previous_holder_gets_no_signal(disk: tuple[str, str], tmp_path: Path) -> None:
     mount("--mkdir", disk[0], tmp_path / "data")
     with writer(tmp_path / "data") as program, writer(tmp_path) as other:
         (holder,) = file_systems.holders(mount_of(tmp_path / "data"))

@@ -121,7 +121,7 @@ def test_pieces_in_which_output_reaches_the_log_do_not_depend_on_a_secret(paddin
 
 
 @pytest.mark.root
-def test_former_secret_is_hidden_in_the_result_of_a_health_check(host: HostUnderTest) -> None:
+def test_previous_secret_is_hidden_in_the_result_of_a_health_check(host: HostUnderTest) -> None:
     service = host.connect()
     bring_online(service, program("exec sleep 999", "correct-horse"))
     service.send(Offline("r", 1))

@@ -373,11 +373,11 @@ async def test_restore_has_every_acknowledged_commit_after_random_failures(repli
         await (replicas[primary].offline if choose.random() < 0.3 else replicas[primary].terminate)()
         await writers.stop()
         await as_postgres(replicas.directory, f"sed -i /archive_command/d n{primary}/postgresql.auto.conf")
-        former, others = primary, [node for node in (1, 2, 3) if node != primary]
+        previous, others = primary, [node for node in (1, 2, 3) if node != primary]
         positions = await replicas.sealed_positions(*choose.sample(others, 2))
         primary, generation = max(positions, key=lambda node: positions[node].order), generation + choose.choice([1, 2])
         await replicas.promote(primary, generation, *(node for node in others if node != primary))
-        await replicas[former].rebuild(at(primary))
+        await replicas[previous].rebuild(at(primary))
         await replicas[primary].acknowledge_by(tuple(f"n{node}" for node in (1, 2, 3) if node != primary), 1)
     await keep_repository(replicas[primary])
     await archive_all(primary)

@@ -155,7 +155,7 @@ async def test_node_tries_values_before_they_are_stored(replicas: Replicas) -> N
 
 @pytest.mark.needs("postgresql")
 @pytest.mark.root
-async def test_server_that_does_not_start_with_new_settings_uses_its_former_ones(replicas: Replicas) -> None:
+async def test_server_that_does_not_start_with_new_settings_uses_its_previous_ones(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     first.own_file = replicas.directory / "host1/own"
     await replicas.start(2)

@@ -317,10 +317,10 @@ async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replic
     await replicas[2].rebuild(at(1))
     await replicas[1].acknowledge_by(("n2",), 1)
     await ask(1, "CREATE TABLE written AS SELECT 1 AS number")
-    for former, node, generation in ((1, 2, 4), (2, 1, 6)):  # no server has used 2, 3 and 5
-        await replicas[former].offline()
+    for previous, node, generation in ((1, 2, 4), (2, 1, 6)):  # no server has used 2, 3 and 5
+        await replicas[previous].offline()
         await replicas.sealed_positions(node)
-        await replicas.promote(node, generation, former)
+        await replicas.promote(node, generation, previous)
         await ask(node, f"INSERT INTO written VALUES ({generation})")
         await archive_everything(replicas[node], node, replicas.directory)
     histories = {file.name: file.read_text().split() for file in (directory / "repo1/archive").rglob("*.history")}

@@ -242,7 +242,7 @@ async def test_archive_keeps_its_own_files_of_earlier_timelines(
     assert (await node.archive(file), len(node.calls("push"))) == (status, pushes)
 
 
-async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_former_data(tmp_path: Path) -> None:
+async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_previous_data(tmp_path: Path) -> None:
     node, other = Node(tmp_path), tmp_path / "data.restored-b"
     node.prepare(info=info(("full", 1, 1, 10)), names="00000002.history", said="FATAL:  no room")
     with pytest.raises(ResourceFailed, match="the archive cannot be applied: no room"):

@@ -46,7 +46,7 @@ async def replicas() -> AsyncIterator[tuple[Redis, Redis, Redis]]:
 @pytest.mark.shows("redis")
 @pytest.mark.needs("redis")
 @pytest.mark.root
-async def test_newest_replica_continues_and_the_former_primary_gets_its_data(
+async def test_newest_replica_continues_and_the_previous_primary_gets_its_data(
     replicas: tuple[Redis, Redis, Redis],
 ) -> None:
     first, second, third = replicas

@@ -156,7 +156,7 @@ async def test_replica_whose_data_are_missing_is_reported_as_incomplete(tmp_path
     await instance.close()
 
 
-async def test_former_primary_uses_the_properties_that_changed_while_it_was_online(tmp_path: Path) -> None:
+async def test_previous_primary_uses_the_properties_that_changed_while_it_was_online(tmp_path: Path) -> None:
     host = QuietHost()
     host.replica_directory = tmp_path
     spec = Open("r", "t", "r", {})

@@ -38,8 +38,10 @@ OURS, USABLE = 7, Content(size_bytes=SIZE_BYTES).usable_bytes
 SOURCE = Metadata(ancestry=Ancestry(current=30, base=20, former=(10, 0)), size_bytes=USABLE, identity=OURS)
 
 
-def with_data(current: int, base: int = 0, *, identity: int = OURS, former: tuple[int, ...] = ()) -> Content:
-    metadata = Metadata(ancestry=Ancestry(current=current, base=base, former=former), identity=identity, is_whole=True)
+def with_data(current: int, base: int = 0, *, identity: int = OURS, previous: tuple[int, ...] = ()) -> Content:
+    metadata = Metadata(
+        ancestry=Ancestry(current=current, base=base, former=previous), identity=identity, is_whole=True
+    )
     return Content(size_bytes=SIZE_BYTES, metadata=metadata, signatures=("ext4",))
 
 
@@ -94,7 +96,7 @@ def test_metadata_are_read_without_the_bit_of_the_primary() -> None:
         (with_data(20), False, "changes"),
         (with_data(99, 20), False, "changes"),
         (with_data(20), True, "everything"),
-        (with_data(99, 98, former=(10,)), False, "everything"),
+        (with_data(99, 98, previous=(10,)), False, "everything"),
         (with_data(4, identity=0), True, "everything"),
     ],
     ids=["empty", "behind", "former primary", "after an error", "distant relative", "interrupted preparation"],

@@ -66,7 +66,7 @@ class Node:
         return await self.reservations.fault(DISK)
 
 
-async def test_node_that_takes_a_disk_over_locks_the_former_owner_out(target: Target) -> None:
+async def test_node_that_takes_a_disk_over_locks_the_previous_owner_out(target: Target) -> None:
     one, two = Node(target), Node(target)
     await one.reserve()
     assert (one.can_write(), two.can_write(), await one.fault()) == (True, False, "")
@@ -112,8 +112,8 @@ async def test_node_without_a_lease_leaves_the_reservation_of_the_owner(target: 
 
 
 async def test_node_that_was_suspended_while_it_starts_does_not_lock_the_new_owner_out(target: Target) -> None:
-    former, new = Node(target), Node(target)
-    await former.reserve()
+    previous, new = Node(target), Node(target)
+    await previous.reserve()
 
     def let_new_owner_take_the_disk() -> bool:
         """Return True: the lease was valid when the node looked at it, just before the machine was suspended."""
@@ -129,8 +129,8 @@ async def test_node_that_was_suspended_while_it_starts_does_not_lock_the_new_own
 async def test_disk_that_fails_in_the_middle_of_a_takeover_is_not_used_and_the_key_goes_again() -> None:
     """CannotReserve would let the resource start, and a multipath disk accepts the writes of every path with a key."""
     target = MemoryTarget()
-    former, new = (OpenDisk(target.path(""), target.path("")) for _ in range(2))
-    await HostedReservations("data", lambda: True, lambda _: None, lambda _: former).reserve(DISK)
+    previous, new = (OpenDisk(target.path(""), target.path("")) for _ in range(2))
+    await HostedReservations("data", lambda: True, lambda _: None, lambda _: previous).reserve(DISK)
 
     def pull_cables_after_the_registration() -> None:
         for path in new.paths:
@@ -144,4 +144,4 @@ async def test_disk_that_fails_in_the_middle_of_a_takeover_is_not_used_and_the_k
     for path in new.paths:
         path.before, path.is_plugged = lambda: None, True
     await reservations.release(DISK)
-    assert (former.writes(), new.writes()) == ({True}, {False})
+    assert (previous.writes(), new.writes()) == ({True}, {False})

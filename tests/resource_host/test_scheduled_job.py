@@ -155,8 +155,8 @@ async def test_run_that_a_lost_node_has_begun_is_not_begun_again_by_default() ->
 
 async def test_job_with_a_changed_schedule_does_not_run_for_a_past_time() -> None:
     year: dict[str, PropertyValue] = {"late_limit_s": 31_536_000, "schedule": "0 0 1 1 *"}
-    for former, count in (("0 0 1 1 *", 1), ("0 0 2 1 *", 0)):
-        made = context(JobRuns(since_s=0.0, schedule=former), **year)
+    for previous, count in (("0 0 1 1 *", 1), ("0 0 2 1 *", 0)):
+        made = context(JobRuns(since_s=0.0, schedule=previous), **year)
         job = ScheduledJob(made)
         await job.online()
         await started(made, count)

@@ -71,8 +71,8 @@ def test_new_owner_writes_its_system_id_into_the_volume_group(service: ServiceEn
     assert (field("vg_systemid"), field("vg_autoactivation")) == (OWN_ID, "")
     service.send(Offline("r", 1))
     service.state(ReportedState.OFFLINE)
-    former_owner = ("--config", f'global/system_id_source="lvmlocal" local/system_id="{OWN_ID}"')
-    run("vgchange", "--yes", *former_owner, "--systemid", "quorate-another-node", GROUP)
+    previous_owner = ("--config", f'global/system_id_source="lvmlocal" local/system_id="{OWN_ID}"')
+    run("vgchange", "--yes", *previous_owner, "--systemid", "quorate-another-node", GROUP)
     service.send(Online("r", 2))
     service.state(ReportedState.ONLINE)
     assert field("vg_systemid") == OWN_ID

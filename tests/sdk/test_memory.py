@@ -43,12 +43,12 @@ async def test_world_decides_which_units_are_missing_and_all_others_are_usable()
 
 async def test_credentials_stay_the_same_until_the_keys_are_replaced() -> None:
     authority = MemoryAuthority()
-    former = await authority.credentials("replica")
-    assert await authority.credentials("replica") == former
+    previous = await authority.credentials("replica")
+    assert await authority.credentials("replica") == previous
     authority.number += 1
     new = await authority.credentials("replica")
     assert new.certificate == f"replica, signed by {new.issuers[0]}\n"
-    assert {new.key, *new.issuers, *new.passwords}.isdisjoint({former.key, *former.issuers, *former.passwords})
+    assert {new.key, *new.issuers, *new.passwords}.isdisjoint({previous.key, *previous.issuers, *previous.passwords})
 
 
 @pytest.mark.parametrize(("reason", "shown"), [("a backup runs", "a backup runs"), ("", "locked")])

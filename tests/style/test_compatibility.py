@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from pages.promised_names import broken, present, promised, renamed
+from pages.promised_names import broken, current, promised, renamed
 
 
 def test_every_promised_name_still_exists() -> None:
-    assert broken(renamed(promised()), present()) == [], "keep the old name, or add it to model/old_names.py"
+    assert broken(renamed(promised()), current()) == [], "keep the old name, or add it to model/old_names.py"
 
 
 def test_loss_of_a_command_or_an_option_is_noticed() -> None:

@@ -99,7 +99,7 @@ def test_lease_page_is_read_as_written_and_a_new_writer_keeps_the_lease(tmp_path
     assert not reader.read().is_valid_at(boot_time_s())
 
 
-def test_interrupted_write_of_the_lease_page_keeps_the_former_lease(tmp_path: Path) -> None:
+def test_interrupted_write_of_the_lease_page_keeps_the_previous_lease(tmp_path: Path) -> None:
     path = tmp_path / "lease"
     writer = LeaseWriter(path)
     writer.write(1, 10.0)

@@ -268,8 +268,8 @@ def _record(mount: Mount) -> None:
     """Record that this mount was shut down, because the kernel does not report it."""
     ENDED.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = _record_path(mount.device)
-    former = path.read_text().split() if path.exists() else []
-    path.write_text(" ".join(sorted({*former, str(mount.number)})))
+    previous = path.read_text().split() if path.exists() else []
+    path.write_text(" ".join(sorted({*previous, str(mount.number)})))
 
 
 def was_shut_down(mount: Mount) -> bool:

@@ -225,9 +225,9 @@ def _put(directory: int, name: str, entry: FileEntry, below: dict[str, dict[str,
         with contextlib.suppress(PermissionError):  # chown first, so that the new directory is not seen owned by root
             os.fchown(opened, entry.user, entry.group)
         wanted = below.get(entry.path, {})
-        for former in _names(opened):
-            if former not in wanted and not _is_temporary(former):
-                _remove(opened, former)
+        for previous in _names(opened):
+            if previous not in wanted and not _is_temporary(previous):
+                _remove(opened, previous)
         for each, wanted_entry in wanted.items():
             _put(opened, each, wanted_entry, below)
         _set_attributes(opened, entry)

@@ -257,9 +257,9 @@ async def _demand_preview(route: Route, call: Call[Any], request: Request) -> No
 
 async def _preview_answer(call: Call[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
     """Have the worker predict the effects of a change whose command already ran in the daemon."""
-    present, index = copy_context(call.context), ROUTES.index(route)
+    current, index = copy_context(call.context), ROUTES.index(route)
     return await call.worker.run(
-        preview_response, present, index, seen.answer, seen.changed_view, has_changes=seen.has_changes
+        preview_response, current, index, seen.answer, seen.changed_view, has_changes=seen.has_changes
     )
 
 
@@ -294,7 +294,7 @@ async def _forward_to_node(
     # Keep caller-supplied text out of the path, so that the caller cannot choose the route on the other node.
     target = route.path.format(name=node.node) + (f"?reason={quote(reason)}" if reason else "")
     member = context.view.authority.members.get(node.node)
-    former = member.record.incarnation if member is not None else ""
+    previous = member.record.incarnation if member is not None else ""
     try:
         status, body = await forwarder.forward(node, route.method, target, data, caller)
     except TemporarilyRefused:
@@ -306,7 +306,7 @@ async def _forward_to_node(
     clock = asyncio.get_running_loop()
     began_s = clock.time()
     if route.restarts_node:
-        outcome = await wait_for(context, node_restarted(node.node, former), wait_s)
+        outcome = await wait_for(context, node_restarted(node.node, previous), wait_s)
     else:
         outcome = await wait_for(context, node_stopped(node.node), wait_s)
         if outcome == "done":

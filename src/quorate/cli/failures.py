@@ -59,13 +59,13 @@ def _lab_problems(failure: Exception) -> tuple[Sequence[Problem], Exit] | None:
 def _usage_problem(wrong: click.UsageError, words: Sequence[str]) -> Problem:
     """Return the problem for an error that click has found in the options and arguments."""
     context = wrong.ctx or click.Context(click.Command("quorate"))
-    command, present = context.command_path or "quorate", context.command
+    command, current = context.command_path or "quorate", context.command
     match wrong:
         case click.NoSuchOption(option_name=name):
-            known = [option for parameter in present.params for option in parameter.opts]
+            known = [option for parameter in current.params for option in parameter.opts]
             return error("option_unknown", similar=similar_name(name, known), command=command, option=name)
         case click.NoSuchCommand(command_name=name):
-            known = present.list_commands(context) if isinstance(present, click.Group) else []
+            known = current.list_commands(context) if isinstance(current, click.Group) else []
             meant = suggestion(command.partition(" ")[2], name, known, words)
             return error("command_unknown", similar=meant, command=command, name=quoted(name))
         case click.BadOptionUsage(option_name=name):
@@ -79,7 +79,7 @@ def _usage_problem(wrong: click.UsageError, words: Sequence[str]) -> Problem:
             return error("value_form", parameter=name, problem=_clause(wrong.message), command=command)
         case _:
             extra = re.fullmatch(r"Got unexpected extra argument \((\S+)\)", wrong.message)
-            meant = f"--to {extra[1]}" if extra and any("--to" in one.opts for one in present.params) else ""
+            meant = f"--to {extra[1]}" if extra and any("--to" in one.opts for one in current.params) else ""
             return error("usage", similar=meant, command=command, problem=_clause(wrong.format_message()))
 
 

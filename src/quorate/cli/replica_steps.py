@@ -95,7 +95,7 @@ def _take_steps(session: Session, group: str, primary: str, steps: list[str]) ->
 
 def _unfinished(group: str, steps: list[str]) -> Problem:
     """Return a warning that names the step which goes on in the cluster, and the commands for the later steps."""
-    name, (present, *later) = quote(group), steps
+    name, (current, *later) = quote(group), steps
     commands = [
         f"quorate group move {name} --wait" if step == _MOVE else f"quorate replica restart {name} --node {step} --wait"
         for step in later
@@ -105,7 +105,7 @@ def _unfinished(group: str, steps: list[str]) -> Problem:
         *(f"then run: {command}" for command in commands),
         "then see if a replica still needs a restart: quorate status",
     )
-    step = "move of the primary" if present == _MOVE else f"restart of the replica on {present}"
+    step = "move of the primary" if current == _MOVE else f"restart of the replica on {current}"
     return warning("restart_unfinished", group=group, step=step, steps="; ".join(advice))
 
 

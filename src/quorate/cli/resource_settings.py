@@ -67,10 +67,10 @@ def finder_of(session: Session, name: str) -> Callable[[str], PropertyDefinition
     from quorate.schema.objects import ResourceView
 
     try:
-        present = session.fetch(ResourceView, "resources", name)
+        current = session.fetch(ResourceView, "resources", name)
     except Refused:
         return lambda _: None  # the request that sets the properties reports this error together with all other errors
-    return finder_of_type(session, present.type)
+    return finder_of_type(session, current.type)
 
 
 def resource_properties(

@@ -66,13 +66,13 @@ class RollingUpgrade(LocalValue):
         if self.then == "continue":
             self._continue(node.name)
             return
-        former = self.session.fetch(NodeView, "nodes", node.name).incarnation
+        previous = self.session.fetch(NodeView, "nodes", node.name).incarnation
         if self.reboot:
             self._reboot(node)
         else:
             self.say(f"{node.name}: its groups move away, and it restarts")
             self.session.change("POST", "nodes", node.name, "restart")
-        self._wait(node.name, "it is not up again", lambda: node_restarted(self.session, node.name, former))
+        self._wait(node.name, "it is not up again", lambda: node_restarted(self.session, node.name, previous))
         if self.reboot:
             self._resume(node.name)
         self.say(f"{node.name}: up again")

@@ -45,8 +45,8 @@ def node_ended(session: Session, *, here: bool) -> bool:
     return False
 
 
-def node_restarted(session: Session, name: str, former: str) -> bool:
-    """Return True if the node is up again, with another incarnation than `former`."""
+def node_restarted(session: Session, name: str, previous: str) -> bool:
+    """Return True if the node is up again, with another incarnation than `previous`."""
     from quorate.client import CallFailed
     from quorate.schema.objects import NodeView
 
@@ -54,7 +54,7 @@ def node_restarted(session: Session, name: str, former: str) -> bool:
         node = session.fetch(NodeView, "nodes", name)
     except CallFailed:  # the node that answers may be the one that restarts
         return False
-    return node.incarnation != former and node.state in {"up", "paused", "draining"}
+    return node.incarnation != previous and node.state in {"up", "paused", "draining"}
 
 
 def has_stopped(problem: CallFailed, *, here: bool) -> bool:

@@ -304,11 +304,11 @@ class Connection:
             except LinkLost as loss:
                 raise OSError(str(loss)) from loss
 
-        known, present = endpoint.profile, await renew_profile(endpoint, me, post)
-        if known is not None and present is not None and endpoint.context_directory is not None:
+        known, current = endpoint.profile, await renew_profile(endpoint, me, post)
+        if known is not None and current is not None and endpoint.context_directory is not None:
             all_known = {one.url for one in self._endpoints}.issuperset(known.endpoints)
             if all_known:  # else the user chose one node
-                self._endpoints = endpoints_of(present, endpoint.context_directory)
+                self._endpoints = endpoints_of(current, endpoint.context_directory)
         self._endpoints.sort(key=lambda one: one.url != endpoint.url)
 
     @asynccontextmanager

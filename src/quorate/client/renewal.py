@@ -33,16 +33,16 @@ async def renew_profile(
         return profile  # without servers, the node has not read the cluster database yet
     try:
         given = () if endpoint.url in me.endpoints else (endpoint.url,)  # an address that only this user uses
-        present = replace(profile, endpoints=(*given, *me.endpoints), servers=me.servers)
+        current = replace(profile, endpoints=(*given, *me.endpoints), servers=me.servers)
         if me.authority:
-            present = replace(present, authority=me.authority)  # the CA is replaced after each eviction
+            current = replace(current, authority=me.authority)  # the CA is replaced after each eviction
         if me.certificate_renews and me.certificate_expires_s - datetime.now(UTC).timestamp() < RENEW_DAYS * 86_400:
-            present = await _with_new_certificate(present, post)
-        if present != profile:
-            write_profile(directory, present)
+            current = await _with_new_certificate(current, post)
+        if current != profile:
+            write_profile(directory, current)
     except (Damaged, OSError):
         return profile
-    return present
+    return current
 
 
 async def _with_new_certificate(profile: Profile, post: Callable[[str, Value], Awaitable[bytes]]) -> Profile:

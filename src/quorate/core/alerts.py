@@ -59,10 +59,10 @@ class AlertWatch(MutableState):
             for known in view.alerts.values()
             if known.record.lasts and not known.record.ended_s
         }
-        present = {(one.code, one.where): one for one in problems}
+        current = {(one.code, one.where): one for one in problems}
         # If the clock was set back, the hold times restart.
-        self._since = {condition: min(self._since.get(condition, now_s), now_s) for condition in present}
-        new = {condition: problem for condition, problem in present.items() if condition not in open_alerts}
+        self._since = {condition: min(self._since.get(condition, now_s), now_s) for condition in current}
+        new = {condition: problem for condition, problem in current.items() if condition not in open_alerts}
         incidents = list(_new_incidents(view, now_s))
         losses = _node_losses(view, incidents)  # a failure that moved groups has no hold time
         made = [
@@ -71,10 +71,10 @@ class AlertWatch(MutableState):
             if condition in losses or now_s - self._since[condition] >= _hold_s(problem)
         ]
         made = [self._with_consequences(one, new, losses) if one.kind == NODE_DOWN else one for one in made]
-        gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in present}
+        gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in current}
         self._gone = {own: min(self._gone.get(own, now_s), now_s) for own in gone}
         ended = [replace(gone[own], ended_s=since) for own, since in self._gone.items() if now_s - since >= GONE_S]
-        self.waits = len(ended) < len(gone) or len(made) < len(present.keys() - open_alerts.keys())
+        self.waits = len(ended) < len(gone) or len(made) < len(current.keys() - open_alerts.keys())
         return [*sorted(made, key=lambda one: not one.includes), *ended, *incidents]
 
     def _with_consequences(

@@ -14,8 +14,8 @@ from quorate.model.resources.workload import GroupSpec, Reason
 def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reason | None:
     """Return a reason with the first of these labels that the node lacks; None if it has all."""
     known = view.nodes.get(node)
-    present = {label.casefold() for label in known.record.labels} if known is not None else set[str]()
-    lacking = next((label for label in labels if label.casefold() not in present), None)
+    current = {label.casefold() for label in known.record.labels} if known is not None else set[str]()
+    lacking = next((label for label in labels if label.casefold() not in current), None)
     return None if lacking is None else Reason(code="label_missing", node=node, subject=lacking)
 
 

@@ -410,7 +410,7 @@ class ClusterView:
                 self._make_copy(copy)
 
     def _store_group(self, group: str, known: Known[GroupSpec] | None) -> None:
-        if (former := self.stored_groups.get(group)) is not None and former.record.has_copies:
+        if (previous := self.stored_groups.get(group)) is not None and previous.record.has_copies:
             self.copied = {name: spec for name, spec in self.copied.items() if spec.id != group}
             self.touched.update(self.needing)
         self.needing.pop(group, None)
@@ -488,13 +488,13 @@ class ClusterView:
         self.authority.one_may_suffice = quorum.kind in LIGHT_KINDS
 
     def _store_resource(self, resource: str, record: _Record) -> None:
-        former = self.resources.pop(resource, None)
-        if former is not None:
+        previous = self.resources.pop(resource, None)
+        if previous is not None:
             del self.stored_resources[resource]
-            _replace_entry(self.resources_of, former.record.group, resource, None)
-            self._name_counts[former.record.name.casefold()] -= 1
-            self.touched.add(former.record.group)
-            self._make_copies(former.record.group)
+            _replace_entry(self.resources_of, previous.record.group, resource, None)
+            self._name_counts[previous.record.name.casefold()] -= 1
+            self.touched.add(previous.record.group)
+            self._make_copies(previous.record.group)
         if (known := record.read(ResourceSpec)) is not None:
             spec = known.record
             self.resources[resource] = self.stored_resources[resource] = known
@@ -521,13 +521,13 @@ class ClusterView:
 
     def quorum_fact(self, node: int) -> QuorumFact | None:
         """Return a node's quorum storage status from its current incarnation, or None."""
-        return self._present_fact(self.quorum_facts, node)
+        return self._current_status(self.quorum_facts, node)
 
     def store_member_fact(self, node: int) -> MemberFact | None:
         """Return the status of a node's etcd member from its current incarnation, or None."""
-        return self._present_fact(self.store_members, node)
+        return self._current_status(self.store_members, node)
 
-    def _present_fact(self, table: dict[int, Known[F]], node: int) -> F | None:
+    def _current_status(self, table: dict[int, Known[F]], node: int) -> F | None:
         """Return a node's status; None if the node is not up, or has not reported in its current incarnation."""
         known, member = table.get(node), self.authority.up().get(node)
         if known is None or member is None or known.record.incarnation != member.record.incarnation:

@@ -44,9 +44,9 @@ def write_key(
     if problem := name_problem(name):
         return problem
     known = data.keys.get(name)
-    present = str(known.version) if known is not None else "0"
-    if condition and condition != present:
-        return error("group_key_changed", where=name, key=name, version=present, expected=quoted(condition))
+    current = str(known.version) if known is not None else "0"
+    if condition and condition != current:
+        return error("group_key_changed", where=name, key=name, version=current, expected=quoted(condition))
     version = data.version + 1
     stored = {other: entry for other, entry in data.keys.items() if other != name}
     if value is not None:

@@ -126,11 +126,11 @@ class Occupancy:
 
     def put(self, group: str, share: Share | None) -> None:
         """Count the group as `share` says from now on. If `share` is None, the group counts on no node."""
-        former = self.share(group)
-        if former == share:
+        previous = self.share(group)
+        if previous == share:
             return
-        if former is not None:
-            self._add(group, former, -1)
+        if previous is not None:
+            self._add(group, previous, -1)
         if share is not None:
             self._add(group, share, 1)
         if share is None and self._base is None:

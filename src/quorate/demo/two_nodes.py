@@ -103,10 +103,10 @@ class TwoNodes(WebServerDemo):
         lab = self.scenario.lab
         began_s = boot_time_s()
         for machine in lab.plan.node_machines:
-            lab.storage(machine.name, present=False)
+            lab.storage(machine.name, available=False)
         self.scenario.until("the quorum resource is reported as down", lambda: not self.scenario.all_vote(3), 20.0)
         for machine in lab.plan.node_machines:
-            lab.storage(machine.name, present=True)
+            lab.storage(machine.name, available=True)
         self.scenario.until("the quorum resource votes again", lambda: self.scenario.all_vote(3), 30.0)
         return began_s
 

@@ -288,8 +288,10 @@ def _converted(report: ImportReport, find: FindType, name: str, conversion: Conv
     if conversion is FILE_SYSTEM:
         options = str(made.draft.properties.get("options", "")).split(",")
         if rights := [right for right in ("suid", "dev") if not {right, f"no{right}"} & {*options}]:
-            added, former = ",".join(f"no{right}" for right in rights), ",".join(rights)
-            report.differs(given["fstype"].part, warning("import_mount_options", name=name, added=added, former=former))
+            added, previous = ",".join(f"no{right}" for right in rights), ",".join(rights)
+            report.differs(
+                given["fstype"].part, warning("import_mount_options", name=name, added=added, former=previous)
+            )
     return made
 
 

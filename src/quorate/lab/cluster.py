@@ -172,7 +172,7 @@ class Lab:
             self.recipe(lambda _: None, program).run(machine)
         return began_s
 
-    def storage(self, name_or_number: str | int, *, present: bool) -> float:
+    def storage(self, name_or_number: str | int, *, available: bool) -> float:
         """Unmount the lab's shared directory on a machine, or mount it again."""
         machine = self.machine(name_or_number)
         if not self.plan.namespaces:
@@ -180,7 +180,7 @@ class Lab:
         if self.plan.hardware:
             raise LabError("lab_without_shared_folder")
         shared = str(self.directory / SHARED_DIRECTORY)
-        words = ("mount", "--bind", shared, SHARED_POINT) if present else ("umount", "-l", SHARED_POINT)
+        words = ("mount", "--bind", shared, SHARED_POINT) if available else ("umount", "-l", SHARED_POINT)
         with self.alone():
             began_s = boot_time_s()
             done = backends.run(self.backend, machine, words, limit_s=10.0, capture=True)

@@ -23,11 +23,11 @@ async def keep_logs_short(directory: Path, rest: Callable[[float], Awaitable[Non
     `rest` waits for at least the given number of seconds.
     """
     disk = DiskWork(f"the disk of {directory}", DISK_LIMIT_S)
-    former, size = -1, 0
+    previous, size = -1, 0
     while True:
-        await rest(QUIET_INTERVAL_S if size == former else CHECK_INTERVAL_S)
+        await rest(QUIET_INTERVAL_S if size == previous else CHECK_INTERVAL_S)
         with contextlib.suppress(DiskNotResponding):
-            former, size = size, await disk.run(lambda: _shorten_logs(directory))
+            previous, size = size, await disk.run(lambda: _shorten_logs(directory))
 
 
 def _shorten_logs(directory: Path) -> int:

@@ -41,9 +41,9 @@ class KnownSecrets:
     def add(self, resource_id: str, name: str, parts: Sequence[str]) -> None:
         """Mask these parts of a secret property from now on."""
         properties = self._values.setdefault(stored_id(resource_id), {})
-        former = properties.get(name, [])
-        if parts not in former:
-            properties[name] = [*former, parts][-KEPT_VALUES:]
+        previous = properties.get(name, [])
+        if parts not in previous:
+            properties[name] = [*previous, parts][-KEPT_VALUES:]
             self._masks[stored_id(resource_id)] = SecretMask(
                 part for values in properties.values() for value in values for part in value
             )

@@ -47,9 +47,9 @@ class OwnCode:
         self._record = record
         self._is_active = False
         with contextlib.suppress(OSError):
-            former = Path(record.read_text())
-            _end_processes(former)
-            former.rmdir()
+            previous = Path(record.read_text())
+            _end_processes(previous)
+            previous.rmdir()
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
         resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES, hard))
         with contextlib.suppress(OSError, LimitsUnavailable):

@@ -439,19 +439,19 @@ class Runner:
         except Refused as problem:
             self._refuse(command, channel.RefusalCode.PROPERTIES_INVALID, str(problem))
             return
-        former = self._instances.get(command.resource_id)
-        if former is not None and former.kind is not kind and not self._can_replace(former, command):
+        previous = self._instances.get(command.resource_id)
+        if previous is not None and previous.kind is not kind and not self._can_replace(previous, command):
             self._refuse(command, channel.RefusalCode.BUSY, "the resource is open with another type; close it first")
-        elif former is not None and former.kind is kind:
-            former.change(command, properties)
-            self.report(former.state())
+        elif previous is not None and previous.kind is kind:
+            previous.change(command, properties)
+            self.report(previous.state())
         else:
             try:
                 instance = Instance(command, kind, properties, self)
             except (Exception, SystemExit) as problem:  # noqa: BLE001 - a type may raise anything
                 self._refuse(command, channel.RefusalCode.OPEN_FAILED, readable(problem))
                 return
-            opening = start_task(self._finish_open(instance, former), f"open {command.resource_id}")
+            opening = start_task(self._finish_open(instance, previous), f"open {command.resource_id}")
             self._opening[command.resource_id] = opening
 
     async def _read_and_open(self, command: channel.Open) -> None:
@@ -466,10 +466,10 @@ class Runner:
             del self._opening[command.resource_id]
         self._open(command, is_read=True)
 
-    def _can_replace(self, former: Instance, command: channel.Open) -> bool:
+    def _can_replace(self, previous: Instance, command: channel.Open) -> bool:
         """Return True if a resource is offline and alone in this host, and only the code of its type has changed."""
-        is_offline = former.resource.phase is phases.Phase.OFFLINE
-        return self._own_code is not None and is_offline and former.spec.type_name == command.type_name
+        is_offline = previous.resource.phase is phases.Phase.OFFLINE
+        return self._own_code is not None and is_offline and previous.spec.type_name == command.type_name
 
     def _has_new_code(self, instance: Instance) -> bool:
         """Return True if the type's code has changed, and the resource can switch to the new code."""
@@ -480,11 +480,11 @@ class Runner:
         except UnknownType:
             return False  # the previous code still works
 
-    async def _finish_open(self, instance: Instance, former: Instance | None) -> None:
+    async def _finish_open(self, instance: Instance, previous: Instance | None) -> None:
         try:
-            if former is not None:
+            if previous is not None:
                 del self._instances[instance.resource_id]
-                await former.close()
+                await previous.close()
             await instance.open()
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._refuse(instance.spec, channel.RefusalCode.OPEN_FAILED, readable(problem))

@@ -213,10 +213,10 @@ class NetworkName(ResourceType):
 
     async def _publish(self, settings: Settings) -> None:
         """Start updating the record in the background."""
-        former = self._published if self._published is not None and self._published.name != settings.name else None
+        previous = self._published if self._published is not None and self._published.name != settings.name else None
         await self.terminate()
         self._published = settings
-        self._updates = start_supervised("DNS updates", lambda: self._keep_updated(settings, former))
+        self._updates = start_supervised("DNS updates", lambda: self._keep_updated(settings, previous))
 
     async def _delete(self, settings: Settings) -> None:
         every = (settings.address, *settings.other_addresses)
@@ -224,13 +224,13 @@ class NetworkName(ResourceType):
         if problem := await self._send(settings, *deletions):
             self.context.log(f"the DNS record {settings.name} was not deleted: {problem}", level="warning")
 
-    async def _keep_updated(self, settings: Settings, former: Settings | None) -> None:
+    async def _keep_updated(self, settings: Settings, previous: Settings | None) -> None:
         """Update the record periodically, and report failures.
 
-        If the name has changed, `former` holds the previous settings, whose record is deleted first.
+        If the name has changed, `previous` holds the previous settings, whose record is deleted first.
         """
-        if former is not None:
-            await self._delete(former)
+        if previous is not None:
+            await self._delete(previous)
         replacement = (
             f"prereq nxrrset {settings.name} CNAME",  # the server would ignore the update without an error
             f"update delete {settings.name} A",

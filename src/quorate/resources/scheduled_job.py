@@ -153,8 +153,8 @@ class ScheduledJob(ResourceType):
         self._stopping = True
         settings, program = self.read_settings(Settings), self._program
         if program is not None and self._plan is not None:
-            present_run = asyncio.wait({self._plan}, timeout=settings.finish_limit_ms / 1000)
-            await wait_with_progress(self.context, "the current run continues", present_run)
+            current_run = asyncio.wait({self._plan}, timeout=settings.finish_limit_ms / 1000)
+            await wait_with_progress(self.context, "the current run continues", current_run)
             if not self._plan.done():
                 self._plan.cancel()  # so the run has no result, and counts as interrupted
                 await wait_with_progress(self.context, "the program is stopping", program.stop(settings.stop_grace_ms))

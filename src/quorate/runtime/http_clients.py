@@ -98,14 +98,14 @@ class BlockingHttpClient:
 
     def send(self, request: HttpRequest) -> HttpAnswer:
         """Send a request and return the response. Raises NoAnswer."""
-        content, former = bytearray(), _end_s.set(boot_time_s() + request.limit_s)
+        content, previous = bytearray(), _end_s.set(boot_time_s() + request.limit_s)
         try:
             with _failures(), self._http.stream(**_options(request, _limit_reading)) as answer:
                 parts = answer.iter_raw()
                 while wants_more(request, content) and (part := next(parts, None)) is not None:
                     content += part
         finally:
-            _end_s.reset(former)
+            _end_s.reset(previous)
         return HttpAnswer(answer.status_code, bytes(content[: request.most_bytes]))
 
 

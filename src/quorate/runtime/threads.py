@@ -70,11 +70,11 @@ def charged(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Ge
 @contextlib.contextmanager
 def belonging_to(pool: Pool | None) -> Iterator[None]:
     """Make the current task, and tasks started in this block, take their threads from `pool`."""
-    former = _pool.set(pool)
+    previous = _pool.set(pool)
     try:
         yield
     finally:
-        _pool.reset(former)
+        _pool.reset(previous)
 
 
 async def in_thread(work: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:

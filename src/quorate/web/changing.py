@@ -163,8 +163,8 @@ class Changing:
     async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for adding or changing a fence device, or apply it."""
         summary, name = await self._screen.summary(session), quote(request.path_params.get("id", ""), safe="")
-        present = await self._service.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
-        dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), present, form)
+        current = await self._service.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
+        dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), current, form)
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:

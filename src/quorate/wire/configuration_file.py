@@ -132,8 +132,8 @@ class _Reader:
 
     def _begin(self, items: dict[str, Any] | list[Any], line: int) -> None:
         if self._open and isinstance(inner := self._open[-1].items, dict) and isinstance(items, dict):
-            former = inner.get(self._open[-1].key or "")
-            items = former if isinstance(former, dict) else items  # duplicate key: merge, to validate both parts
+            previous = inner.get(self._open[-1].key or "")
+            items = previous if isinstance(previous, dict) else items  # duplicate key: merge, to validate both parts
         self._open.append(_Open(self._add(items, None, line), items))
         if len(self._open) > MAX_DEPTH:
             self.too_much = True

@@ -9,5 +9,5 @@ from typing import Final
 
 OWN_PREFIX: Final = "own-"
 """Name prefix of a dedicated host: for one resource, or for the resources of a previous release."""
-FORMER_PREFIX: Final = f"{OWN_PREFIX}former-"
+PREVIOUS_PREFIX: Final = f"{OWN_PREFIX}former-"
 """Name prefix of a host that still runs a previous release, and keeps its running resources (decision 0194)."""

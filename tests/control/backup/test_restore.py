@@ -215,7 +215,7 @@ async def test_deleted_object_gets_its_keys_back_and_an_existing_one_keeps_newer
     assert found == {saved["web"]: encode(new), saved["mail"]: encode(old)}
 
 
-async def test_restored_group_is_offline_unless_its_former_state_is_requested(world: NodeInMemory) -> None:
+async def test_restored_group_is_offline_unless_its_previous_state_is_requested(world: NodeInMemory) -> None:
     await make(world, "web")
     await run(world, lambda v, o: group_online(v, "web", o))
     archive = await kept(world)

@@ -93,15 +93,15 @@ async def test_history_shows_that_a_secret_has_changed_but_not_its_value(world: 
     ]
 
 
-async def test_former_key_still_opens_secrets_after_a_new_key_was_added(world: NodeInMemory) -> None:
+async def test_previous_key_still_opens_secrets_after_a_new_key_was_added(world: NodeInMemory) -> None:
     await create(world)
     file = world.signer._file_paths.secret_keys
-    former = file.read_bytes()
-    file.write_bytes(former + new_key())
+    previous = file.read_bytes()
+    file.write_bytes(previous + new_key())
     assert pin(world) == "hush"
     renewed = encrypt_again(pdu(world), world.secret_keys, world.secret_keys)
     assert renewed.secrets["pin"].set_by == pdu(world).secrets["pin"].set_by
-    file.write_bytes(file.read_bytes().removeprefix(former))
+    file.write_bytes(file.read_bytes().removeprefix(previous))
     assert decrypt_secrets(renewed, world.secret_keys) == {"pin": "hush"}
 
 

@@ -146,11 +146,11 @@ async def test_certificate_is_renewed_for_a_new_address_before_its_end_and_after
     await run(world, set_cluster(address="127.0.1.100"))
     assert certificate.needs_new_certificate(world.view, now_s)
     await made_certificate(world)
-    present = world.view.cluster_certificate
-    assert present is not None
-    assert present.record.public_key in servers(world.view)
-    assert not certificate.needs_new_certificate(world.view, present.record.expires_s - certificate.RENEW_S - 1)
-    assert certificate.needs_new_certificate(world.view, present.record.expires_s - certificate.RENEW_S + 1)
+    current = world.view.cluster_certificate
+    assert current is not None
+    assert current.record.public_key in servers(world.view)
+    assert not certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_S - 1)
+    assert certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_S + 1)
     await run(world, replace_keys)
     assert not certificate.needs_new_certificate(world.view, now_s), "the shared keys are still being replaced"
     await world.put((keys.KEY_CHANGE, KeyChange(number=2, step="done")))

@@ -126,11 +126,11 @@ async def test_change_of_lease_or_profile_says_how_long_a_takeover_then_takes(
         done = await run(world, lambda v, o: change_cluster(v, PropertyChange(properties=given), o))
         return [problem.what for problem in done.warnings]
 
-    former_s = cluster_status(world).takeover_bound_s
+    previous_s = cluster_status(world).takeover_bound_s
     (told,) = await warnings(properties)
     new_s = cluster_status(world).takeover_bound_s
-    assert new_s > former_s
-    assert told.endswith(f"takes up to {new_s:.1f} s instead of {former_s:.1f} s")
+    assert new_s > previous_s
+    assert told.endswith(f"takes up to {new_s:.1f} s instead of {previous_s:.1f} s")
     assert await warnings({**properties, "description": "the same timings"}) == []
 
 

@@ -232,7 +232,7 @@ async def test_wait_for_a_move_ends_when_the_group_runs_on_the_target_node(world
     assert await waiting == "done"
 
 
-async def test_wait_for_a_move_fails_if_the_group_runs_on_its_former_node_again(world: NodeInMemory) -> None:
+async def test_wait_for_a_move_fails_if_the_group_runs_on_its_previous_node_again(world: NodeInMemory) -> None:
     group = await web(world)
     await online(world)
     await world.report_desired_states("web")

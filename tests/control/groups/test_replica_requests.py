@@ -136,7 +136,7 @@ async def test_restart_fails_if_a_replica_for_which_commits_wait_does_not_start(
     assert why_not_back(world.view, done, 0).what.endswith("does not follow the primary again: no memory")
 
 
-async def test_restart_fails_if_the_replica_starts_only_with_its_former_settings(world: NodeInMemory) -> None:
+async def test_restart_fails_if_the_replica_starts_only_with_its_previous_settings(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start()
     done = await run(world, request("node2"))
     await database.details(2, start_fault="too few huge pages")

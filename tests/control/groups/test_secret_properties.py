@@ -97,8 +97,8 @@ async def test_secret_property_changes_only_if_its_value_differs_and_null_delete
 
 
 async def test_secret_can_be_removed_when_its_type_does_not_have_the_property_any_more(world: NodeInMemory) -> None:
-    former = replace(spec(world), secrets={**spec(world).secrets, "former": spec(world).secrets[PIN]})
-    await world.put((keys.SPEC_RESOURCE + former.id, former))
+    previous = replace(spec(world), secrets={**spec(world).secrets, "former": spec(world).secrets[PIN]})
+    await world.put((keys.SPEC_RESOURCE + previous.id, previous))
     request = ResourceChange(properties={"former": None})
     await run(world, lambda v, o: change_resource(v, "site", request, o))
     assert list(spec(world).secrets) == [PIN]

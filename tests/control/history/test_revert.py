@@ -82,7 +82,7 @@ def site(world: NodeInMemory) -> tuple[object, object]:
     return spec.properties["command_line"], spec.restart_threshold
 
 
-async def test_history_shows_the_former_values_of_a_change_and_revert_restores_them(world: NodeInMemory) -> None:
+async def test_history_shows_the_previous_values_of_a_change_and_revert_restores_them(world: NodeInMemory) -> None:
     await make_group(world)
     await set_resource(world, properties={"command_line": "/bin/other"}, common={"restart_threshold": 9})
     change = await newest(world)

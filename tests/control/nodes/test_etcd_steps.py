@@ -59,7 +59,7 @@ async def test_machine_that_was_set_back_is_told_its_version_and_not_to_check_it
     assert "store_member_fails" not in found
 
 
-async def test_next_node_is_upgraded_only_after_the_member_of_the_former_one_works_again(world: NodeInMemory) -> None:
+async def test_next_node_is_upgraded_only_after_the_member_of_the_previous_one_works_again(world: NodeInMemory) -> None:
     newer = replace(OLD, installed="3.5.30")
     await report(world, 1, newer)
     assert remedies(world)["member_runs_former_etcd"].endswith("quorate node upgrade node1 --wait")

@@ -80,7 +80,7 @@ async def keys_for(world: NodeInMemory, key_hash: str) -> str:
     return (await execute(world, lambda v, o: witnesses.record_keys(v, key_hash, reached, o), change_context)).name
 
 
-async def test_former_witness_host_gets_no_new_keys(world: NodeInMemory) -> None:
+async def test_previous_witness_host_gets_no_new_keys(world: NodeInMemory) -> None:
     """With new keys, the former witness could still read and write the database."""
     request = asked(await token(world))
     await enrol(world, request)

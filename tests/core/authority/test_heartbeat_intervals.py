@@ -81,9 +81,9 @@ def test_routed_heartbeats_of_two_nodes_use_the_same_address_pairs_both_ways(
 
 
 def test_pair_uses_the_shorter_interval_and_longer_threshold_during_a_change() -> None:
-    former = Paces(Pace(0.05, 0.15), {2: Pace(0.09, 0.45)})
+    previous = Paces(Pace(0.05, 0.15), {2: Pace(0.09, 0.45)})
     wanted = Paces(Pace(0.05, 0.2), {3: Pace(0.02, 0.1)})
-    calm = between(former, wanted)
+    calm = between(previous, wanted)
     assert calm.of(2) == Pace(0.05, 0.45)
     assert calm.of(3) == Pace(0.02, 0.15)
     assert calm.of(4) == Pace(0.05, 0.2)

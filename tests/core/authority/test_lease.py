@@ -63,7 +63,7 @@ def test_resources_end_with_the_lease_and_their_end_is_confirmed_only_when_done(
     assert lease.acknowledged(ack(LEADER, 2.4), 2.5) == ()
 
 
-def test_new_incarnation_starts_only_when_the_former_one_has_ended() -> None:
+def test_new_incarnation_starts_only_when_the_previous_one_has_ended() -> None:
     lease = member()
     lease.acknowledged(ack(LEADER, 1.0), 1.0)
     effects = lease.follow(Order(serial=2, incarnation="1.b", up=True, epoch=4, coordinator=2), 1.1)

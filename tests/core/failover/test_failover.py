@@ -38,10 +38,10 @@ def test_group_that_was_deleted_and_comes_back_gets_a_higher_number() -> None:
     """Nodes refuse commands with a number that is lower than one they know."""
     cluster = Cluster()
     cluster.group(online=False)
-    former = cluster.carry_out()
+    previous = cluster.carry_out()
     cluster.revision += 1
     cluster.view.apply(Position(1, cluster.revision), [Change(f"{keys.ASSIGNMENT}g", None, cluster.revision)])
-    assert cluster.carry_out().number > former.number
+    assert cluster.carry_out().number > previous.number
 
 
 def test_group_stays_on_its_node_if_nothing_has_changed() -> None:

@@ -269,7 +269,7 @@ def without_two_nodes() -> ReplicatedCluster:
     return cluster
 
 
-def test_accepted_loss_is_refused_until_the_former_primary_has_certainly_ended() -> None:
+def test_accepted_loss_is_refused_until_the_previous_primary_has_certainly_ended() -> None:
     cluster = without_two_nodes()
     with pytest.raises(Refused) as refused:
         cluster.accept_loss()
@@ -458,7 +458,7 @@ def test_group_of_readers_runs_where_a_replica_is_and_leaves_the_primary() -> No
     assert cluster.view.assignments["g"].record.number == before
 
 
-def test_proof_must_be_about_the_former_primary_and_not_about_a_later_owner() -> None:
+def test_proof_must_be_about_the_previous_primary_and_not_about_a_later_owner() -> None:
     """A group of priority 0 is put on hold on another node. Then somebody brings it online."""
     cluster = ReplicatedCluster()
     cluster.run()
@@ -519,7 +519,7 @@ def test_move_goes_back_although_the_failed_primary_has_begun_a_new_generation()
     assert (cluster.owner, cluster.view.replication["r"].record.generation) == (1, 3)
 
 
-def test_former_primary_need_not_catch_up_with_a_primary_that_does_not_run() -> None:
+def test_previous_primary_need_not_catch_up_with_a_primary_that_does_not_run() -> None:
     cluster = running()
     cluster.move(3)
     cluster.reports("r", "cannot_anywhere", "a wrong setting")

@@ -199,7 +199,7 @@ def test_same_incident_has_the_same_id_for_every_observer() -> None:
     assert str(cluster.revision) in first.book.ended
 
 
-def test_incident_names_the_former_owner_if_loss_and_failover_are_seen_together() -> None:
+def test_incident_names_the_previous_owner_if_loss_and_failover_are_seen_together() -> None:
     seen = Watched()
     seen.cluster.member(2, up=False)
     seen.cluster.carry_out("g")

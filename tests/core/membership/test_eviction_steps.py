@@ -327,6 +327,6 @@ def test_record_that_was_deleted_before_a_full_read_counts_as_changed() -> None:
     assert view.is_past(keys.member(2), view._revisions[keys.member(2)] - 1)
 
 
-def test_node_intent_of_a_former_version_can_be_read() -> None:
+def test_node_intent_of_a_previous_version_can_be_read() -> None:
     assert decode(b'{"paused":true}', NodeIntent) == NodeIntent(paused=True)
     assert b"eviction" not in encode(NodeIntent())

@@ -40,10 +40,10 @@ def count(cluster: Cluster, wall_s: float) -> None:
     for write in writes:
         number = int(write.key.removeprefix(keys.NODE_FAILURES))
         known = cluster.view.node_failures.get(number)
-        former = known.record.expulsions if known is not None else ()
+        previous = known.record.expulsions if known is not None else ()
         back = b'"expulsions"' not in write.value
         made = NodeFailures(
-            last_counted=f"{number}.a", failures=(wall_s,), expulsions=former if back else (*former, wall_s)
+            last_counted=f"{number}.a", failures=(wall_s,), expulsions=previous if back else (*previous, wall_s)
         )
         cluster.put(write.key, made)
 

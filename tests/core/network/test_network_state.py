@@ -85,7 +85,7 @@ def test_interface_lists_the_nodes_that_it_does_not_reach() -> None:
     assert [interface.unreachable for interface in found.interfaces] == [(3,), (), (1,)]
 
 
-def test_reports_of_a_former_incarnation_do_not_change_the_state_of_a_network() -> None:
+def test_reports_of_a_previous_incarnation_do_not_change_the_state_of_a_network() -> None:
     made = Cluster(2)
     made.put(keys.SPEC_NETWORK + "net", NETWORK)
     for node in (1, 2):

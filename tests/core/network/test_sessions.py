@@ -83,17 +83,17 @@ def test_heartbeat_that_arrives_twice_counts_once() -> None:
 
 def test_old_first_heartbeat_that_is_sent_again_changes_nothing() -> None:
     """Once, two nodes could never hear each other again after such a datagram."""
-    former, other = Machine(1, 10), Machine(2, 22)
-    recorded = former.beats(other, 0.0)
+    previous, other = Machine(1, 10), Machine(2, 22)
+    recorded = previous.beats(other, 0.0)
     one = Machine(1, 11)
     now = acquainted(one, other, 10.0)
     assert not other.hears(Machine(1, 10), recorded, 0.0, now)
     assert talk(one, other, now) == (True, True)
 
 
-def test_a_restarted_sentinel_replaces_the_former_one() -> None:
-    former, other = Machine(1, 10), Machine(2, 22)
-    now = acquainted(former, other)
+def test_a_restarted_sentinel_replaces_the_previous_one() -> None:
+    previous, other = Machine(1, 10), Machine(2, 22)
+    now = acquainted(previous, other)
     one = Machine(1, 11)
     talk(one, other, now)
     assert talk(one, other, now + BEAT) == (True, True)
@@ -101,14 +101,14 @@ def test_a_restarted_sentinel_replaces_the_former_one() -> None:
     assert other.sessions.duplicate_nodes(now + BEAT + other.clock) == ()
 
 
-def test_late_heartbeat_of_a_former_session_does_not_restore_that_session() -> None:
-    former, other = Machine(1, 10), Machine(2, 22)
-    now = acquainted(former, other)
-    late = former.beats(other, now)
+def test_late_heartbeat_of_a_previous_session_does_not_restore_that_session() -> None:
+    previous, other = Machine(1, 10), Machine(2, 22)
+    now = acquainted(previous, other)
+    late = previous.beats(other, now)
     one = Machine(1, 11)
     talk(one, other, now + 0.01)
     talk(one, other, now + 0.02)
-    assert not other.hears(former, late, now, now + 0.03)
+    assert not other.hears(previous, late, now, now + 0.03)
     assert other.sessions.current(1) == 11
 
 
@@ -179,8 +179,8 @@ def test_copy_of_a_machine_is_refused_with_the_first_answer() -> None:
 
 
 def test_machine_that_reboots_very_quickly_is_not_reported_as_a_copy() -> None:
-    former, other = Machine(1, 10), Machine(2, 22)
-    now = acquainted(former, other)
+    previous, other = Machine(1, 10), Machine(2, 22)
+    now = acquainted(previous, other)
     one = Machine(1, 11, boot="second boot")
     for step in range(5):
         talk(one, other, now + BEAT * step)
@@ -255,9 +255,9 @@ def test_heartbeat_with_an_echo_from_the_future_is_ignored_and_blocks_nobody() -
 
 
 def test_acknowledgement_counts_once_and_only_from_the_present_session() -> None:
-    former, one, other = Machine(1, 10), Machine(1, 11), Machine(2, 22)
-    now = acquainted(former, other)
-    old = former.beats(other, now)
+    previous, one, other = Machine(1, 10), Machine(1, 11), Machine(2, 22)
+    now = acquainted(previous, other)
+    old = previous.beats(other, now)
     now = acquainted(one, other, now)
     envelope = one.beats(other, now)
     assert not other.sessions.acknowledgement(old, 1, "a")

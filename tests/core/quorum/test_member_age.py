@@ -42,7 +42,7 @@ def test_database_member_does_not_start_if_a_voter_has_seen_a_newer_log_of_it() 
     assert may_start(OWN, [answer(2, saw=90), answer(3, saw=101)], {}, OTHERS, 0.0) == OlderLog((3,))
 
 
-def test_reports_about_a_former_database_member_do_not_count() -> None:
+def test_reports_about_a_previous_database_member_do_not_count() -> None:
     """The member was rebuilt after that, and began with an empty log."""
     assert may_start(OWN, [answer(2, saw=900, of="a0"), answer(3)], {}, OTHERS, 0.0) == "start"
 

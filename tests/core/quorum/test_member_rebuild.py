@@ -55,7 +55,7 @@ def test_database_member_is_not_rebuilt_before_its_node_has_reported_its_interfa
     assert violation(cluster, incarnation="3.b") == "this node has not reported its network interfaces yet"
 
 
-def test_a_machine_without_any_of_the_former_interfaces_is_another_machine() -> None:
+def test_a_machine_without_any_of_the_previous_interfaces_is_another_machine() -> None:
     def cards(*hardware: str) -> list[AdapterFact]:
         return [AdapterFact(name=f"eth{number}", hardware_address=one) for number, one in enumerate(hardware)]
 

@@ -57,12 +57,12 @@ class State(LocalValue):
         return range(1, len(self.known) + 1)
 
     @property
-    def present(self) -> frozenset[int]:
+    def current(self) -> frozenset[int]:
         return self.running - {WITNESS}
 
     @property
     def works(self) -> bool:
-        return bool(self.present) and votes.has_majority(self.voters, self.running)
+        return bool(self.current) and votes.has_majority(self.voters, self.running)
 
     def specs(self, voters: frozenset[int]) -> tuple[NodeSpec, ...]:
         return tuple(
@@ -73,7 +73,7 @@ class State(LocalValue):
         return MemberLog(str(node), self.newness[node - 1])
 
     def heard_by(self, node: int) -> tuple[Heard, ...]:
-        led = {other: self.works and other in self.voters for other in self.present - {node}}
+        led = {other: self.works and other in self.voters for other in self.current - {node}}
         return tuple(
             Heard(Peer(n, ""), int(on), up=on, acting=False, silent=False, log=self.log(n), log_in_use=on, log_led=on)
             for n, on in led.items()
@@ -135,26 +135,26 @@ def wins_light_witness(state: State, node: int) -> bool:
 
 def switched(state: State, machine: int) -> State:
     """Stop or start a node or the witness, and let the cluster settle."""
-    if state.works and machine in state.present:
+    if state.works and machine in state.current:
         state = written(state, voters_after_stop(state, machine))
     state = replace(state, running=state.running ^ {machine})
     if (
         state.quorum.model == "light_witness"
         and not state.works
-        and any(wins_light_witness(state, n) for n in state.present)
+        and any(wins_light_witness(state, n) for n in state.current)
     ):
-        state = replace(state, voters=state.present)
+        state = replace(state, voters=state.current)
     if not state.works:
         return state
     if WITNESS not in state.voters:
-        assert max(state.newness[n - 1] for n in state.present) == max(state.newness), "no change is lost"
+        assert max(state.newness[n - 1] for n in state.current) == max(state.newness), "no change is lost"
     check_all_find_the_database(state)
-    return written(state, state.voters | state.present)
+    return written(state, state.voters | state.current)
 
 
 def check_all_find_the_database(state: State) -> None:
     working = {spec.client_url for spec in state.specs(state.voters) if spec.votes and spec.node in state.running}
-    for node in state.present - state.voters:
+    for node in state.current - state.voters:
         context = GivenContext(node=node, nodes=state.specs(state.known[node - 1]))
         context.heard_nodes = state.heard_by(node)
         peers = PeerEndpoints(context, lambda: True)
@@ -191,12 +191,12 @@ def check_is_accepted(root: Path, state: State, node: int, without: tuple[str, .
 
 @pytest.mark.parametrize("cluster", CLUSTERS)
 def test_each_order_of_stops_and_starts_has_a_way_to_a_working_database(cluster: str, tmp_path: Path) -> None:
-    waiting = [state for state in all_states(*CLUSTERS[cluster]) if state.present and not state.works]
+    waiting = [state for state in all_states(*CLUSTERS[cluster]) if state.current and not state.works]
     assert waiting
     for state in waiting:
         absent = {f"n{node}" for node in state.nodes if node not in state.running}
         chosen = set()
-        for node in state.present:
+        for node in state.current:
             known, heard = state.known[node - 1], state.heard_by(node)
             specs, report = state.specs(known), Report(1, 0.0, "", 0.0, "", 0, acting=False, heard=heard)
             waits = remedy_for_silence(report, specs, specs[node - 1], known)
@@ -210,5 +210,5 @@ def test_each_order_of_stops_and_starts_has_a_way_to_a_working_database(cluster:
             check_is_accepted(tmp_path, state, forcing.node, tuple(re.findall(r"--without (\w+)", text)))
             chosen.add(forcing.node)
         (forced,) = chosen
-        assert state.newness[forced - 1] == max(state.newness[node - 1] for node in state.present)
+        assert state.newness[forced - 1] == max(state.newness[node - 1] for node in state.current)
         check_all_find_the_database(replace(state, voters=frozenset({forced}), running=frozenset(state.nodes)))

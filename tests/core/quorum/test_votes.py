@@ -261,11 +261,11 @@ def test_nodes_keep_their_votes_until_the_disk_of_model_disk_only_is_available()
 
 def test_quorum_resource_that_lost_its_data_is_replaced() -> None:
     store = two_nodes_and_disk()
-    former = next(member.id for member in store.picture.members if member.voter == QUORUM_VOTER)
+    previous = next(member.id for member in store.picture.members if member.voter == QUORUM_VOTER)
     store.change(lacks_data=True, runs=False)
     store.take(next_vote_step(store.picture) or VoteWait(""))  # recorded as pending
     store.take(next_vote_step(store.picture) or VoteWait(""))  # removed
-    assert store.removed == [former]
+    assert store.removed == [previous]
     store.take(next_vote_step(store.picture) or VoteWait(""))  # recorded as removed
     assert isinstance(next_vote_step(store.picture), VoteWait), "the old report would cost a new member its place"
     store.change(lacks_data=False, runs=False)
@@ -410,7 +410,7 @@ def test_changes_of_votes_never_cost_the_majority_whatever_happens(seed: int) ->
 
 
 @pytest.mark.conformance("QU-23")
-def test_forced_quorum_lasts_until_a_majority_of_the_former_voters_is_back() -> None:
+def test_forced_quorum_lasts_until_a_majority_of_the_previous_voters_is_back() -> None:
     store = Store(3)
     store.change(members=(StoreMember(1, 1, learner=False),), forced_without=frozenset({2, 3}))
     for node in (2, 3):

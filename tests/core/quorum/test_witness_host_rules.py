@@ -29,7 +29,7 @@ def test_witness_host_waits_if_no_member_is_listed_for_it() -> None:
 
 def test_witness_host_creates_a_new_member_only_once() -> None:
     fresh = listed(7, started=False, learner=True)
-    assert witness_decision([fresh], 0, NOBODY) == CreateMember(7, former=0)
+    assert witness_decision([fresh], 0, NOBODY) == CreateMember(7, previous=0)
     assert witness_decision([fresh], 7, frozenset({7})) == RunMember(7)
     assert witness_decision([fresh], 0, frozenset({7})) == MemberDataLost(7)
 
@@ -49,7 +49,7 @@ def test_witness_host_runs_its_member_even_if_an_old_list_does_not_name_it() -> 
 
 def test_witness_host_replaces_its_member_if_a_new_one_has_the_same_address() -> None:
     fresh = listed(9, started=False, learner=True)
-    assert witness_decision([listed(7), fresh], 7, frozenset({7})) == CreateMember(9, former=7)
+    assert witness_decision([listed(7), fresh], 7, frozenset({7})) == CreateMember(9, previous=7)
 
 
 def test_only_a_member_that_ran_and_was_not_made_here_shows_that_the_disk_is_older() -> None:
@@ -61,17 +61,17 @@ def test_only_a_member_that_ran_and_was_not_made_here_shows_that_the_disk_is_old
 def test_witness_host_never_creates_the_same_member_twice(seed: int) -> None:
     """Members are added, promoted and removed. Lists have any age, and data are lost at any time."""
     chance = random.Random(seed)
-    present, count, history = None, 0, [tuple[ListedMember, ...]()]
+    current, count, history = None, 0, [tuple[ListedMember, ...]()]
     kept, made, times = 0, set[int](), dict[int, int]()
     for _ in range(60):
         match chance.choice(["add", "promote", "remove", "lose", "act", "act", "act"]):
-            case "add" if present is None:
+            case "add" if current is None:
                 count += 1
-                present = listed(count, started=False, learner=True)
-            case "promote" if present is not None and present.started:
-                present = listed(present.id)
+                current = listed(count, started=False, learner=True)
+            case "promote" if current is not None and current.started:
+                current = listed(current.id)
             case "remove":
-                present = None
+                current = None
             case "lose":
                 kept = 0
             case "act":
@@ -81,13 +81,13 @@ def test_witness_host_never_creates_the_same_member_twice(seed: int) -> None:
                         made.add(number)
                         times[number] = times.get(number, 0) + 1
                         kept = number
-                        if present is not None and present.id == number:
-                            present = listed(number, learner=True)
+                        if current is not None and current.id == number:
+                            current = listed(number, learner=True)
                     case RunMember(id=number):
                         assert number == kept
                     case NoMember() | MemberDataLost():
                         assert kept == 0
             case _:
                 pass
-        history.append(() if present is None else (present,))
+        history.append(() if current is None else (current,))
     assert all(count == 1 for count in times.values())

@@ -67,7 +67,7 @@ def test_primary_that_went_on_alone_is_needed() -> None:
     assert not missing_answers(alone, {A: at(3, 90)})
 
 
-def test_longer_history_of_a_former_primary_is_not_newer() -> None:
+def test_longer_history_of_a_previous_primary_is_not_newer() -> None:
     assert newest({A: at(3, 900), C: at(7, 400)}, (A,)) == C
 
 

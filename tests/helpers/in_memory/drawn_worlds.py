@@ -214,22 +214,22 @@ def _allowed(view: ClusterView, decided: list[Assignment]) -> None:
         placement_state.decided(spec, made)
 
 
-def assignment_events(former: Assignment | None, made: Assignment) -> list[Event]:
+def assignment_events(previous: Assignment | None, made: Assignment) -> list[Event]:
     """Return an assignment as the events that the forecast would name, without using the forecast."""
     group, reasons = made.group, made.reasons
-    if former is None:
+    if previous is None:
         return [Event(group, "hold" if made.phase == "hold" else "place", 0, made.owner, (), made.cause, reasons)]
-    if former.number == made.number:
-        new = reasons[len(former.reasons) :]
+    if previous.number == made.number:
+        new = reasons[len(previous.reasons) :]
         return [Event(group, "stay", made.owner, made.owner, (), made.cause, new)] if new else []
     if made.phase == "stop":
         return [Event(group, "move", made.owner, made.to, (), made.cause, reasons)]
     if made.phase == "hold":
-        return [Event(group, "hold", former.owner, made.owner, (), made.cause, reasons)]
-    if former.phase == "stop" and former.to == made.owner:
+        return [Event(group, "hold", previous.owner, made.owner, (), made.cause, reasons)]
+    if previous.phase == "stop" and previous.to == made.owner:
         return []
-    what = "stay" if former.owner == made.owner else "move"
-    return [Event(group, what, former.owner, made.owner, (), made.cause, reasons)]
+    what = "stay" if previous.owner == made.owner else "move"
+    return [Event(group, what, previous.owner, made.owner, (), made.cause, reasons)]
 
 
 def remove_stopping_nodes(cluster: Cluster, history: list[Event]) -> bool:
@@ -264,7 +264,7 @@ def run_owners(cluster: Cluster, chance: random.Random | None = None) -> list[Ev
             continue
         if chance is not None and chance.random() < 0.5:
             continue
-        former = view.fact(now)
+        previous = view.fact(now)
         last = view.facts.get((now.owner, group))
         same_incarnation = last is not None and last.record.incarnation == now.incarnation
         ran = (
@@ -273,7 +273,7 @@ def run_owners(cluster: Cluster, chance: random.Random | None = None) -> list[Ev
         paused = view.node_intent(now.owner).paused
         states: dict[str, ResourceState] = {}
         for resource, spec in view.resources_of.get(group, {}).items():
-            was = former.resources[resource].state if former is not None else "offline"
+            was = previous.resources[resource].state if previous is not None else "offline"
             may_continue = was == "online" or not paused
             run = now.phase == "run" and should_be_online(spec, intent) and may_continue
             states[resource] = "online" if run else "offline"
@@ -286,7 +286,7 @@ def run_owners(cluster: Cluster, chance: random.Random | None = None) -> list[Ev
             intent=view.intents[group].revision,
             clear_failures=intent.clear_failures,
         )
-        if fact == former:
+        if fact == previous:
             continue
         runs = {r for r, state in states.items() if state == "online"}
         if ran - runs:

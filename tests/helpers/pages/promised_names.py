@@ -40,7 +40,7 @@ def promised() -> Names:
     return {place: set(names.split()) for place, names in json.loads(LIST.read_text()).items()}
 
 
-def present() -> Names:
+def current() -> Names:
     """Return the names that the product has now."""
     places = (*_commands("quorate", main), *_api(), *_files(), *_python(), *_monitoring())
     return {place: set(names) for place, names in places}
@@ -123,7 +123,7 @@ def _python() -> Places:
 
 if __name__ == "__main__":
     both = promised()
-    for found, new in present().items():
+    for found, new in current().items():
         both.setdefault(found, set()).update(new)
     target = Path(sys.argv[1]) if sys.argv[1:] else LIST
     target.write_text(json.dumps({one: " ".join(sorted(both[one])) for one in sorted(both)}, indent=1) + "\n")

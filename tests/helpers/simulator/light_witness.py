@@ -247,9 +247,9 @@ class TwoAndWitness:
                 other.term, other.leads = term, False
         if len(supporters) <= len(votes) // 2:
             return
-        former = self.leaders.setdefault(term, one.number)
-        if former != one.number:
-            raise Broke(f"nodes {former} and {one.number} both lead the database in term {term}")
+        previous = self.leaders.setdefault(term, one.number)
+        if previous != one.number:
+            raise Broke(f"nodes {previous} and {one.number} both lead the database in term {term}")
         one.term, one.leads, one.matched = term, True, 0
         lost = self.acknowledged - {entry.id for entry in one.log}
         if lost:

@@ -125,17 +125,17 @@ class SimSentinel:
         keeps its program.
         """
         machine = self._machine
-        former, state = self.loop, self.loop.state() if self.loop is not None else None
-        if former is None or state is None or not machine.running("sentinel") or self._thaw_is_due:
+        previous, state = self.loop, self.loop.state() if self.loop is not None else None
+        if previous is None or state is None or not machine.running("sentinel") or self._thaw_is_due:
             return
         self._timeline.counts[(0, "sentinel program replaced")] += 1
         machine.pause("sentinel", for_s)
 
         def resume() -> None:
-            if self.loop is former:
+            if self.loop is previous:
                 self.loop = self._new_loop(state.session, state.lease.ended)
                 self.loop.resume(state, machine.clock())
-                self.loop.limit_suspension(former.lease.limits)
+                self.loop.limit_suspension(previous.lease.limits)
                 self._service.die()
                 self.step()
 
@@ -154,7 +154,7 @@ class SimSentinel:
         machine = self._machine
         if self.loop is None:
             return
-        former = self.loop.lease.order.incarnation
+        previous = self.loop.lease.order.incarnation
         limit = self._timeline.chance.uniform(0.0, 0.9) * self._machine.ending_s
         self._disk.stop()
         self._host.die(0.0 if end_confirmed else limit, restart=False)
@@ -170,7 +170,7 @@ class SimSentinel:
 
         def again() -> None:
             if machine.generation == generation and self.loop is None:
-                self.start(ended=former if end_confirmed else "")
+                self.start(ended=previous if end_confirmed else "")
 
         machine.after(pause, lambda: machine.when_running("kernel", again))
 

@@ -80,23 +80,23 @@ class MemoryStorageAccess:
     ) -> MemoryControl:
         """See `QuorumStorage.claim`."""
         self.answer()
-        storage, former = self.storage, self.storage.claim
+        storage, previous = self.storage, self.storage.claim
         if storage.holder:
             raise ClaimRefused(error("quorum_storage_held", holder="another node"))
-        if former is not None and former.cluster != cluster:
-            raise ClaimRefused(error("quorum_storage_foreign", cluster=former.cluster))
-        if former is None and known:
+        if previous is not None and previous.cluster != cluster:
+            raise ClaimRefused(error("quorum_storage_foreign", cluster=previous.cluster))
+        if previous is None and known:
             raise ClaimRefused(error("quorum_storage_empty"))
-        progress = former.progress if former is not None else Progress()
+        progress = previous.progress if previous is not None else Progress()
         if progress < newest:
             raise ClaimRefused(error("quorum_storage_older", found=progress.words, seen=newest.words))
         if (
-            former is not None
+            previous is not None
             and not storage.yielded
             and not storage.lock_ends_with_holder
-            and former != unchanged_claim
+            and previous != unchanged_claim
         ):
-            raise ClaimRefused(error("quorum_storage_claim_moves", node=former.node))
+            raise ClaimRefused(error("quorum_storage_claim_moves", node=previous.node))
         storage.claim = Claim(cluster, node, f"start-{next(storage.starts)}", 0, progress)
         storage.yielded, storage.holder = False, storage.claim.start
         return MemoryControl(self, storage.claim)

@@ -44,7 +44,7 @@ def test_force_quorum_starts_one_node_without_the_other_and_the_quorum_storage()
         two.cli(1, "group", "create", "last-acknowledged")
         lab.power_off(1)
         lab.power_on(1, program=None)
-        lab.storage(1, present=False)
+        lab.storage(1, available=False)
         words = ("--force-quorum", "--without", "node2", "--without", "quorum", "--cluster", "d-forced2")
         status, said = start(two, *words)
         assert status == 0, said
@@ -66,11 +66,11 @@ def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> No
         two.cli(2, "group", "create", "lost-with-node2")
         lab.power_off(2)
         lab.power_on(1, program=None)
-        lab.storage(1, present=False)
+        lab.storage(1, available=False)
         words = ("--force-quorum", "--without", "node2", "--cluster", "d-forced3")
         status, said = start(two, *words)
         assert (status, "light_witness" in said) == (2, True), said
-        lab.storage(1, present=True)
+        lab.storage(1, available=True)
         status, said = start(two, *words)
         assert status == 0, said
         status, said = start(two, *words)  # as after an interruption: the command continues where it stopped

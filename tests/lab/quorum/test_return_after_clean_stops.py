@@ -144,7 +144,7 @@ def test_first_of_two_needs_no_command_with_the_quorum_storage_and_one_without_i
         check_changes(lab, 1, 1, 2)
         shut_down(lab, 1)
         lab.power_on(2, program=None)
-        lab.storage(2, present=False)
+        lab.storage(2, available=False)
         Cluster(two).run_node("node2")
         force_as_told(lab, asked=2, on=2)
         until_voting(lab, 2)

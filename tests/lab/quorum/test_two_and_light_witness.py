@@ -159,7 +159,7 @@ def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
 @pytest.mark.timeout(240)
 def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(two: Scenario) -> None:
     for node in (1, 2):
-        two.lab.storage(node, present=False)
+        two.lab.storage(node, available=False)
     two.until("it is told", lambda: "light_witness_trouble" in str(two.ask("status")))
     path = start_writer(two, "node1", "cut", 20.0)
     two.lab.cut("node1", "node2")
@@ -171,7 +171,7 @@ def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(t
     assert Path(path).read_text() == written
     assert all(waits(two, node) for node in (1, 2))
     for node in (1, 2):
-        two.lab.storage(node, present=True)
+        two.lab.storage(node, available=True)
     two.until("one goes on alone", lambda: bool(alone(two)))
     two.lab.heal()
     two.until("either may go on alone", lambda: either(two), 90.0)
@@ -201,14 +201,14 @@ def test_status_says_that_a_change_of_votes_waits_for_the_light_witness(two: Sce
     coordinator = str(two.ask("status")["coordinator"])
     (other,) = {"node1", "node2"} - {coordinator}
     for node in (1, 2):
-        two.lab.storage(node, present=False)
+        two.lab.storage(node, available=False)
     for process in ("sentinel", "service"):
         two.lab.freeze(other, process)
     two.cli(coordinator, "quorum", "set", "node_majority")
 
     def connect() -> None:
         for node in (1, 2):
-            two.lab.storage(node, present=True)
+            two.lab.storage(node, available=True)
         two.lab.unfreeze(other)
 
     solve(Cluster(two), "vote_change_waits", connect, asked=coordinator)

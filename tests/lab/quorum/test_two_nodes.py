@@ -103,13 +103,13 @@ def test_program_keeps_its_process_when_the_idle_holder_of_the_storage_is_lost(t
 def test_group_stays_online_when_the_quorum_storage_fails_and_returns(two: Scenario) -> None:
     server = two.server_pid(two.lab.machine(1))
     for node in (1, 2):
-        two.lab.storage(node, present=False)
+        two.lab.storage(node, available=False)
     try:
         two.until("the quorum resource is missed", lambda: not two.all_vote(3), 20.0)
         two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.ask("status")["problems"]))
     finally:
         for node in (1, 2):
-            two.lab.storage(node, present=True)
+            two.lab.storage(node, available=True)
     two.until("all three vote", lambda: two.all_vote(3), 30.0)
     assert two.server_pid(two.lab.machine(1)) == server
 
@@ -168,10 +168,10 @@ def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -
     two.lab.power_on(away, PROGRAM)
     two.until("both are up", lambda: up(two) == {"node1", "node2"}, 40.0)
     for node in (1, 2):
-        two.lab.storage(node, present=False)
+        two.lab.storage(node, available=False)
     two.until("nothing runs, though both nodes do", lambda: two.answering() == "", 30.0)
     for node in (1, 2):
-        two.lab.storage(node, present=True)
+        two.lab.storage(node, available=True)
     two.until("the group is at home before its suspension ends", lambda: two.answering() == "node1", 40.0)
     two.cli(1, "quorum", "set", "node_and_disk_majority", "--wait", "--timeout", "50")
 
@@ -184,7 +184,7 @@ def freezing(two: Scenario, tmp_path: Path) -> Iterator[Callable[[str], str]]:
     """
     shared, image = two.lab.directory / SHARED_DIRECTORY, tmp_path / "image"
     for node in (1, 2):
-        two.lab.storage(node, present=False)
+        two.lab.storage(node, available=False)
     two.until("nobody writes there any more", lambda: holder(two) == "", 20.0)
     with image.open("wb") as file:
         file.truncate(IMAGE_BYTES)

@@ -118,23 +118,23 @@ def test_loss_of_the_idle_node_restarts_nothing_on_the_other(lab: Lab, witness: 
 def test_witness_that_lost_its_data_gets_a_new_member_and_votes_again(lab: Lab, witness: Witness) -> None:
     witness.stop()
     until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
-    former = next((witness.directory / "members").iterdir()).name
+    previous = next((witness.directory / "members").iterdir()).name
     shutil.rmtree(witness.directory / "members")
     witness.start()
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
-    assert [path.name for path in (witness.directory / "members").iterdir()] != [former]
+    assert [path.name for path in (witness.directory / "members").iterdir()] != [previous]
 
 
 @pytest.mark.soak
 def test_witness_that_stopped_before_its_new_member_had_data_gets_another_member(lab: Lab, witness: Witness) -> None:
     """The folder of the data exists then, but contains no log."""
     witness.stop()
-    (former,) = (path for path in (witness.directory / "members").iterdir() if not path.suffix)
-    shutil.rmtree(former)
-    former.mkdir(mode=0o700)
+    (previous,) = (path for path in (witness.directory / "members").iterdir() if not path.suffix)
+    shutil.rmtree(previous)
+    previous.mkdir(mode=0o700)
     began_s = boot_time_s()
     witness.start()
-    until("it has a new member", lambda: not former.exists(), LIMIT_S)
+    until("it has a new member", lambda: not previous.exists(), LIMIT_S)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
     steps = [entry.fields for entry in failover_phases.read(lab.directory, began_s) if entry.event == "votes"]
     removed = {step["detail"] for step in steps if step.get("step") == "Remove"}

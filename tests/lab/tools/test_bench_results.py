@@ -130,8 +130,8 @@ def test_benchmark_is_not_kept_if_the_host_has_stolen_its_cpu_time() -> None:
 
 
 def test_only_figures_of_this_machine_and_this_product_save_a_run() -> None:
-    former = Run(date="", commit="old", machine="here", figures={"idle": {}})
-    runs = [kept("", 1.0), kept("", 1.0, machine="there", command="sizes"), former]
+    previous = Run(date="", commit="old", machine="here", figures={"idle": {}})
+    runs = [kept("", 1.0), kept("", 1.0, machine="there", command="sizes"), previous]
     assert kept_commands(runs, "here", lambda commit: commit == "abc") == {"outages"}
 
 

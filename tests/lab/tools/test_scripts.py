@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 import pytest
-from pages.promised_names import present, promised
+from pages.promised_names import current, promised
 from real_nodes.built_packages import ROOT, output_of
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
@@ -28,7 +28,7 @@ def test_script_finds_that_its_page_is_current(script: str) -> None:
 
 def test_promised_names_are_the_old_and_the_new_ones(tmp_path: Path) -> None:
     output_of(ROOT / "scripts/promise-names", tmp_path / "names.json")
-    assert json.loads((tmp_path / "names.json").read_text()).keys() == {*promised(), *present()}
+    assert json.loads((tmp_path / "names.json").read_text()).keys() == {*promised(), *current()}
 
 
 def test_simulator_prints_the_trace_of_a_seed() -> None:

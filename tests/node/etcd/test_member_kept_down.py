@@ -126,13 +126,13 @@ async def test_slow_comparison_of_a_removed_member_neither_stops_nor_starts_the_
 ) -> None:
     """After a forced quorum, the new member was stopped as a learner, and no further node could get a vote."""
     write_log(FilePaths(tmp_path).store / "node-1", 0xA101, 7)
-    former = member_age(tmp_path, [])
+    previous = member_age(tmp_path, [])
 
     async def is_ahead() -> bool:
         age.member_removed()
         return ahead
 
-    age = MemberAge(former._context, is_ahead, former._is_listed)
+    age = MemberAge(previous._context, is_ahead, previous._is_listed)
     assert not await age.may_start()
     await age.check()
     assert not is_stopped(age)

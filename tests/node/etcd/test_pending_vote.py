@@ -77,7 +77,7 @@ async def etcd_client(tmp_path: Path) -> AsyncIterator[SlowAnswers]:
             yield client
 
 
-async def test_mark_of_a_former_member_is_written_again_before_a_promotion(
+async def test_mark_of_a_previous_member_is_written_again_before_a_promotion(
     tmp_path: Path, etcd_client: SlowAnswers
 ) -> None:
     """The coordinator has sent the transaction that clears the old mark, and the database executes it late."""

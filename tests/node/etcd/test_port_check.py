@@ -57,10 +57,10 @@ async def test_program_on_a_port_of_the_database_is_named_until_it_ends(
 def unusual_name() -> Iterator[None]:
     """Give this process a name that is not UTF-8."""
     name = Path("/proc/self/comm")
-    former = name.read_bytes()
+    previous = name.read_bytes()
     name.write_bytes(b"caf\xe9")
     yield
-    name.write_bytes(former)
+    name.write_bytes(previous)
 
 
 @pytest.mark.usefixtures("unusual_name")

@@ -21,7 +21,7 @@ from quorate.node.sentinel.hand_over import (
 )
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
 from quorate.node.sentinel.loop import Send, SentinelLoop
-from quorate.node.sentinel.processes import FormerChild
+from quorate.node.sentinel.processes import ChildState
 from quorate.wire.heartbeat import Frame
 from quorate.wire.sentinel_channel import Pace, Peers
 
@@ -70,7 +70,7 @@ def state_of(loop: SentinelLoop) -> HandOver:
             Pace(FAST),
             SuspendLimits((GroupLimit("g", 60.0, ("r",)),)),
         ),
-        children=(FormerChild("service", 12, 99.5, True, False, False, ("python", "-m", "service")),),
+        children=(ChildState("service", 12, 99.5, True, False, False, ("python", "-m", "service")),),
         heartbeat_sockets=(HeartbeatSocket("10.0.0.1", 8, "eth0", 1472, "10.0.0.1"),),
         service=9,
         hosts=(10, 11),

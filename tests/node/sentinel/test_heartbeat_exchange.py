@@ -150,13 +150,13 @@ def test_service_is_told_when_acknowledgements_are_missing_and_when_they_come_ag
     assert last.lease_until - last.now > margin_s
 
 
-@pytest.mark.parametrize("former", [1, 2])
-def test_node_of_the_former_release_still_gets_and_sends_acknowledgements(former: int) -> None:
+@pytest.mark.parametrize("previous", [1, 2])
+def test_node_of_the_previous_release_still_gets_and_sends_acknowledgements(previous: int) -> None:
     """The former release neither reads nor writes the two bits."""
 
     def without_bits(frame: Frame, to: int, now: float) -> Frame:
         del now
-        concerned = former in (to, frame.message.sender.node)
+        concerned = previous in (to, frame.message.sender.node)
         return frame._replace(acknowledges=False, can_wait=False) if concerned else frame
 
     exchange = Exchange(PROFILES["default"], without_bits)
@@ -249,11 +249,11 @@ def test_new_coordinator_hears_a_resting_peer_at_once_although_the_peer_has_no_n
 def test_next_program_of_a_sentinel_still_hears_its_resting_peer(node: int) -> None:
     exchange = resting(2, 3)
     exchange.run(25)
-    former, now = exchange.loops[node], exchange.now
-    state = former.state()
+    previous, now = exchange.loops[node], exchange.now
+    state = previous.state()
     assert state is not None
     following = SentinelLoop(node, exchange.timings, session=node, boot_id=str(node), ended="", now=now)
-    following.learn(former.peers, now)
+    following.learn(previous.peers, now)
 
     following.resume(state, now)
 

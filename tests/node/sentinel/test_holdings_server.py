@@ -251,7 +251,7 @@ def test_holding_of_a_dead_host_stays_on_the_list_until_it_has_ended(server: Ser
 
 
 @pytest.mark.needs("pid-namespaces")
-def test_new_host_must_wait_until_the_holdings_of_the_former_host_have_ended(server: ServerUnderTest) -> None:
+def test_new_host_must_wait_until_the_holdings_of_the_previous_host_have_ended(server: ServerUnderTest) -> None:
     """A new host reports that it runs nothing. The service concludes from this that everything has ended."""
     with hanging_process() as (pid, end):
         server.server.holdings.add(ProcessHolding(pid, start_time_ticks(pid)), "shared")
@@ -282,7 +282,7 @@ def restarted(directory: Path, boot: str = BOOT) -> HoldingsServer:
     )
 
 
-def test_holdings_of_a_former_sentinel_are_ended_and_their_end_is_confirmed(server: ServerUnderTest) -> None:
+def test_holdings_of_a_previous_sentinel_are_ended_and_their_end_is_confirmed(server: ServerUnderTest) -> None:
     holding = server.process()
     server.server.holdings.add(holding, "shared")
     assert restarted(server.directory).end_leftovers() == "1.a"
@@ -313,7 +313,7 @@ def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: Server
 
 @pytest.mark.needs("pid-namespaces")
 @pytest.mark.slow
-def test_start_fails_if_a_process_of_a_former_sentinel_does_not_end(server: ServerUnderTest) -> None:
+def test_start_fails_if_a_process_of_a_previous_sentinel_does_not_end(server: ServerUnderTest) -> None:
     with hanging_process() as (pid, _):
         server.server.holdings.add(ProcessHolding(pid, start_time_ticks(pid)), "shared")
         with pytest.raises(LeftoversRemain, match=str(pid)):

@@ -149,14 +149,14 @@ def test_child_process_that_was_told_to_end_restarts_only_on_request(family: Fam
 
 def test_child_process_ends_if_it_is_told_to_end_while_it_starts(family: Family) -> None:
     """The new process once handled the signal like the sentinel, and ran on. A node then took five seconds to stop."""
-    former = signal.signal(signal.SIGTERM, lambda *_: None)
+    previous = signal.signal(signal.SIGTERM, lambda *_: None)
     try:
         for times in range(1, 21):
             family.keep("one", SLEEPS)
             family.children.end("one")
             family.wait_ended(times)
     finally:
-        signal.signal(signal.SIGTERM, former)
+        signal.signal(signal.SIGTERM, previous)
 
 
 def test_pending_restart_is_cancelled_if_the_child_process_is_told_to_end(family: Family) -> None:

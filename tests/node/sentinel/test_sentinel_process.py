@@ -104,31 +104,33 @@ def test_killed_sentinel_leaves_no_process_and_the_node_can_start_again(running:
 
 def test_killed_service_is_restarted_and_coordinates_the_cluster_again(running: Node) -> None:
     """The node may have to form the cluster again: a new service needs about the time of a lease to start."""
-    former = running.process("quorate.node.service.service")
+    previous = running.process("quorate.node.service.service")
     store = running.process("etcd")
-    os.kill(former, signal.SIGKILL)
-    running.until(lambda: has_ended(former) and running.leads())
-    assert running.process("quorate.node.service.service") != former
+    os.kill(previous, signal.SIGKILL)
+    running.until(lambda: has_ended(previous) and running.leads())
+    assert running.process("quorate.node.service.service") != previous
     assert running.process("etcd") == store
     running.close()  # it can still lose its lease, so no other test may use it
 
 
 @pytest.mark.conformance("RM-01")
 def test_service_continues_when_the_resource_host_is_killed(running: Node) -> None:
-    service, former = running.process("quorate.node.service.service"), running.process("quorate.resource_host")
-    assert service != former
-    os.kill(former, signal.SIGKILL)
+    service, previous = running.process("quorate.node.service.service"), running.process("quorate.resource_host")
+    assert service != previous
+    os.kill(previous, signal.SIGKILL)
     running.until(
-        lambda: any("quorate.resource_host" in command for pid, command in running.processes().items() if pid != former)
+        lambda: any(
+            "quorate.resource_host" in command for pid, command in running.processes().items() if pid != previous
+        )
     )
     running.until(running.leads)
     assert running.process("quorate.node.service.service") == service
 
 
 def test_killed_database_member_is_restarted(running: Node) -> None:
-    former = running.process("etcd")
-    os.kill(former, signal.SIGKILL)
-    running.until(lambda: any("etcd" in command for pid, command in running.processes().items() if pid != former))
+    previous = running.process("etcd")
+    os.kill(previous, signal.SIGKILL)
+    running.until(lambda: any("etcd" in command for pid, command in running.processes().items() if pid != previous))
     running.until(running.leads)
     running.close()  # it can still lose its lease, so no other test may use it
 
@@ -143,12 +145,14 @@ def priorities_of(node: Node) -> list[tuple[int, int]]:
 def test_node_continues_with_the_installed_release_and_keeps_its_lease(running: Node) -> None:
     """The node was not installed from a package, so it executes its own release again."""
     assert running.sentinel is not None
-    former = {part: running.process(part) for part in ("quorate.node.service.service", "quorate.resource_host", "etcd")}
+    previous = {
+        part: running.process(part) for part in ("quorate.node.service.service", "quorate.resource_host", "etcd")
+    }
     priorities, logged = priorities_of(running), len(running.sentinel_log.read_text())
     assert running.get("/v1/nodes/n1/upgrade", "POST") is not None
-    running.until(lambda: all(has_ended(pid) for part, pid in former.items() if part != "etcd"))
+    running.until(lambda: all(has_ended(pid) for part, pid in previous.items() if part != "etcd"))
     assert " --continue " in running.processes()[running.sentinel.pid]
-    assert running.process("etcd") == former["etcd"]
+    assert running.process("etcd") == previous["etcd"]
     running.until(running.leads)
     assert priorities_of(running) == priorities
     assert ENDS_RESOURCES not in running.sentinel_log.read_text()[logged:]

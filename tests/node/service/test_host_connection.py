@@ -137,13 +137,13 @@ def test_open_message_contains_the_specification_the_group_and_dependencies() ->
 
 async def test_host_inventory_shows_which_resources_run(tmp_path: Path) -> None:
     async with connected(tmp_path) as host:
-        assert host.connection.present == frozenset()
+        assert host.connection.running == frozenset()
         host.say(inventory(state(WEB.id, "online", "since yesterday"), state(OTHER.id, "offline")))
         await host.until(lambda: len(host.seen) == 2)
         assert host.seen == [(WEB.id, "online", "since yesterday"), (OTHER.id, "offline", "")]
-        assert host.connection.present == {WEB.id}
+        assert host.connection.running == {WEB.id}
         host.say(state(WEB.id, "failed"))
-        await host.until(lambda: host.connection.present == frozenset())
+        await host.until(lambda: host.connection.running == frozenset())
 
 
 async def test_resource_is_opened_once_and_again_after_its_specification_changed(tmp_path: Path) -> None:
@@ -261,11 +261,11 @@ async def test_state_sent_before_the_host_read_an_online_command_is_not_its_answ
         host.say(state(WEB.id, "offline"), state(OTHER.id, "offline"))
         await host.until(lambda: len(host.seen) == 1)
         assert host.seen == [(OTHER.id, "offline", "")]
-        assert WEB.id in host.connection.present
+        assert WEB.id in host.connection.running
         host.say(state(WEB.id, "starting"), state(WEB.id, "offline"))
         await host.until(lambda: len(host.seen) == 3)
         assert [word for _, word, _ in host.seen[1:]] == ["starting", "offline"]
-        assert WEB.id not in host.connection.present
+        assert WEB.id not in host.connection.running
 
 
 async def test_refused_open_ends_the_online_attempt_and_the_next_attempt_opens_again(tmp_path: Path) -> None:

@@ -101,13 +101,13 @@ class Node:
                     pass
 
     def read_store(self) -> None:
-        former = "2.former" if self.down else "2.a"
+        previous = "2.former" if self.down else "2.a"
         written: dict[str, Value] = {
             f"{keys.SPEC_NODE}1": NodeSpec(node=1, name="n1"),
             f"{keys.SPEC_NODE}2": NodeSpec(node=2, name="n2"),
             keys.COORDINATOR: CoordinatorRecord(node=1, epoch=1),
             keys.member(1): MemberRecord(node=1, state="up", incarnation="1.a"),
-            keys.member(2): MemberRecord(node=2, state="down" if self.down else "up", incarnation=former),
+            keys.member(2): MemberRecord(node=2, state="down" if self.down else "up", incarnation=previous),
             f"{keys.SPEC_GROUP}g": GroupSpec(id="g", name="g"),
             f"{keys.INTENT_GROUP}g": GroupIntent(persistent_state=True),
             f"{keys.SPEC_RESOURCE}address": ResourceSpec(id="address", name="address", type="t", group="g"),

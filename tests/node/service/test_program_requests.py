@@ -77,7 +77,7 @@ async def test_keys_of_a_program_move_with_its_group_and_are_deleted_with_it(wor
     assert not (await world.store.read(prefixes=(keys.GROUP_DATA,))).items
 
 
-async def test_former_owner_that_has_not_heard_of_its_loss_cannot_write(world: NodeInMemory) -> None:
+async def test_previous_owner_that_has_not_heard_of_its_loss_cannot_write(world: NodeInMemory) -> None:
     """The replica of the node is old at first, so only the guards of the transaction protect the new owner."""
     first = Node(world, 1, 1)
     first.context.view = ClusterView()

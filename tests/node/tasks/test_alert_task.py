@@ -59,10 +59,10 @@ async def send_due(task: AlertTask, world: NodeInMemory) -> None:
 
 
 async def test_problem_is_recorded_sent_and_its_result_recorded(tmp_path: Path) -> None:
-    present: list[Problem] = [error("owner_down", where="group.web", node="node2")]
+    current: list[Problem] = [error("owner_down", where="group.web", node="node2")]
 
     async def read() -> list[Problem]:
-        return present
+        return current
 
     async with faces_world(tmp_path) as world:
         await run(world, lambda view, change_context: create_receiver(view, OPS, change_context))

@@ -61,7 +61,7 @@ def context_of(world: NodeInMemory, *, leads: bool = True) -> GivenContext:
 # ---------------------------------------------------------------- pruning
 
 
-async def test_old_changes_are_removed_from_the_history_with_their_former_values(world: NodeInMemory) -> None:
+async def test_old_changes_are_removed_from_the_history_with_their_previous_values(world: NodeInMemory) -> None:
     pruner = RetentionTask(context_of(world))
     for number in range(1, 6):
         await set_cluster(world, quarantine_threshold=number + 10)
@@ -259,9 +259,9 @@ async def test_local_copy_that_is_newer_than_the_database_is_kept_and_reported(
 ) -> None:
     path = FilePaths(tmp_path / "node1").database_copy
     await copies(world, tmp_path).check()
-    former = read_archive(path.read_bytes(), "it")
-    later = replace(former.manifest, revision=former.manifest.revision + 40)
-    lines = entry_lines(former.entries)
+    previous = read_archive(path.read_bytes(), "it")
+    later = replace(previous.manifest, revision=previous.manifest.revision + 40)
+    lines = entry_lines(previous.entries)
     path.write_bytes(write_archive(later, lines))
     keeper = copies(world, tmp_path)
     await keeper.check()
@@ -269,7 +269,7 @@ async def test_local_copy_that_is_newer_than_the_database_is_kept_and_reported(
     assert keeper.older_database is not None
     assert (keeper.older_database.code, str(kept) in keeper.older_database.remedy) == ("database_went_back", True)
     assert read_archive(kept.read_bytes(), "it").manifest == later
-    assert read_archive(path.read_bytes(), "it").manifest.revision == former.manifest.revision
+    assert read_archive(path.read_bytes(), "it").manifest.revision == previous.manifest.revision
     again = copies(world, tmp_path)
     await again.check()
     assert again.older_database is not None, "it is told until somebody has settled it"
@@ -284,13 +284,13 @@ async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
     """The cluster started from older data. Since then it has made more changes than it had lost."""
     path = FilePaths(tmp_path / "node1").database_copy
     await copies(world, tmp_path).check()
-    former = read_archive(path.read_bytes(), "it")
+    previous = read_archive(path.read_bytes(), "it")
     lost = tuple(
         BackupEntry(key=entry.key, value=b"{}" if entry.key == keys.SPEC_CLUSTER else entry.value)
-        for entry in former.entries
+        for entry in previous.entries
     )
     lines = entry_lines(lost)
-    manifest = replace(former.manifest, size_bytes=len(lines), sha256=entries_digest(lines))
+    manifest = replace(previous.manifest, size_bytes=len(lines), sha256=entries_digest(lines))
     path.write_bytes(write_archive(manifest, lines))
     await world.put((keys.TOKEN + "h", TokenRecord(created_at="", expires_s=1)))
     keeper = copies(world, tmp_path)
@@ -307,9 +307,9 @@ async def test_local_copy_of_another_cluster_or_generation_is_not_compared(
 ) -> None:
     path = FilePaths(tmp_path / "node1").database_copy
     await copies(world, tmp_path).check()
-    former = read_archive(path.read_bytes(), "it")
-    foreign = replace(former.manifest, revision=former.manifest.revision + 40, **other)
-    path.write_bytes(write_archive(foreign, entry_lines(former.entries)))
+    previous = read_archive(path.read_bytes(), "it")
+    foreign = replace(previous.manifest, revision=previous.manifest.revision + 40, **other)
+    path.write_bytes(write_archive(foreign, entry_lines(previous.entries)))
     keeper = copies(world, tmp_path)
     await keeper.check()
     assert keeper.older_database is None

@@ -37,10 +37,10 @@ async def test_node_reports_the_version_of_a_used_type_or_why_it_cannot_use_it(
         await make_resource(world, "program")
         task = TypeReportTask(GivenContext(world.view, world.store), lambda: types)
 
-        async def next_report(former: TypesFact) -> TypesFact:
+        async def next_report(previous: TypesFact) -> TypesFact:
             task.wake.repeat()
             async with asyncio.timeout(30.0):
-                while (known := world.view.types.get(1)) is None or known.record == former:  # noqa: ASYNC110
+                while (known := world.view.types.get(1)) is None or known.record == previous:  # noqa: ASYNC110
                     await asyncio.sleep(0.01)
             return known.record
 

@@ -145,8 +145,8 @@ class EtcdClient:
 
     async def use_tls(self, tls: ssl.SSLContext) -> None:
         """Switch to a new TLS context. Existing connections are closed, and their requests fail."""
-        former, self._connections, self.tls = self._connections, Connections(tls, self._connections.connect_s), tls
-        former.close()
+        previous, self._connections, self.tls = self._connections, Connections(tls, self._connections.connect_s), tls
+        previous.close()
 
     def endpoints_by_preference(self) -> tuple[str, ...]:
         """Return the endpoints in the order in which to try them now."""

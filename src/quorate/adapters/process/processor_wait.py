@@ -56,17 +56,17 @@ class CpuWait:
         except OSError:
             threads = []
         found = {thread: self._read_thread(thread, now) for thread in threads}
-        present = {thread: seen for thread, seen in found.items() if seen is not None}
-        ended = self._threads.keys() - present.keys()
+        current = {thread: seen for thread, seen in found.items() if seen is not None}
+        ended = self._threads.keys() - current.keys()
         self._ended_s += sum(self._threads[thread].waited_s(self._read_at) for thread in ended)
-        self._threads, self._read_at = present, now
-        return self._ended_s + sum(seen.waited_s(now) for seen in present.values())
+        self._threads, self._read_at = current, now
+        return self._ended_s + sum(seen.waited_s(now) for seen in current.values())
 
     def _read_thread(self, thread: int, now: float) -> _ThreadTimes | None:
         try:
             counters = tuple(map(int, Path(f"/proc/{thread}/schedstat").read_text().split()))
         except (OSError, ValueError):
             return None  # the thread has exited, or the kernel has no schedstats
-        former, ready = self._threads.get(thread), state_of(thread) == "R"
-        unchanged = former is not None and (former.counters, former.ready) == (counters, ready)
-        return former if unchanged else _ThreadTimes(counters, ready, now)
+        previous, ready = self._threads.get(thread), state_of(thread) == "R"
+        unchanged = previous is not None and (previous.counters, previous.ready) == (counters, ready)
+        return previous if unchanged else _ThreadTimes(counters, ready, now)

@@ -199,10 +199,10 @@ class BlockDevice:
             key = reservations.reservation().key
         return ClaimKey.of(key) if key else None
 
-    def _take_reservation(self, key: ClaimKey, former: ClaimKey | None) -> None:
+    def _take_reservation(self, key: ClaimKey, previous: ClaimKey | None) -> None:
         try:
             with self._reservations() as reservations:
-                reservations.take(key.number, former.number if former is not None else 0)
+                reservations.take(key.number, previous.number if previous is not None else 0)
         except Conflict as problem:
             raise ClaimRefused(error("quorum_storage_held", holder="another node")) from problem
 

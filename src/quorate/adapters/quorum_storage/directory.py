@@ -145,14 +145,14 @@ class Directory:
         if not take_lock(lock):
             raise ClaimRefused(self._held_problem())
         read = self.read_claim()
-        former, yielded = read if read is not None else (None, True)
-        problem = self._claim_problem(wanted, former, newest)
+        previous, yielded = read if read is not None else (None, True)
+        problem = self._claim_problem(wanted, previous, newest)
         if problem is not None:
             raise ClaimRefused(problem)
-        if former is not None and not yielded and not self.lock_ends_with_holder and former != unchanged_claim:
-            raise ClaimRefused(error("quorum_storage_claim_moves", where=str(self.path), node=former.node))
-        claim = replace(wanted, progress=former.progress if former is not None else Progress())
-        self.write_claim(claim, yielded=False, is_first=former is None and not known)
+        if previous is not None and not yielded and not self.lock_ends_with_holder and previous != unchanged_claim:
+            raise ClaimRefused(error("quorum_storage_claim_moves", where=str(self.path), node=previous.node))
+        claim = replace(wanted, progress=previous.progress if previous is not None else Progress())
+        self.write_claim(claim, yielded=False, is_first=previous is None and not known)
         (self.path / "member").mkdir(mode=0o700, exist_ok=True)
         try_fsync_directory(self.path)  # the first claim has created both entries
         return claim
@@ -164,10 +164,10 @@ class Directory:
             holder = f"node {read[0].node}" if read is not None else holder
         return error("quorum_storage_held", where=str(self.path), holder=holder)
 
-    def _claim_problem(self, wanted: Claim, former: Claim | None, newest: Progress) -> Problem | None:
-        if former is not None and former.cluster != wanted.cluster:
-            return error("quorum_storage_foreign", where=str(self.path), cluster=former.cluster)
-        last_progress = former.progress if former is not None else Progress()
+    def _claim_problem(self, wanted: Claim, previous: Claim | None, newest: Progress) -> Problem | None:
+        if previous is not None and previous.cluster != wanted.cluster:
+            return error("quorum_storage_foreign", where=str(self.path), cluster=previous.cluster)
+        last_progress = previous.progress if previous is not None else Progress()
         if last_progress < newest:
             return error("quorum_storage_older", where=str(self.path), found=last_progress.words, seen=newest.words)
         return None

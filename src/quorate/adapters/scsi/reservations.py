@@ -59,9 +59,9 @@ class Reservations:
         except commands.Unsupported:
             self._send(Action.PREEMPT, key, victim)
 
-    def move_here(self, key: int, former_key: int) -> None:
+    def move_here(self, key: int, previous_key: int) -> None:
         """Take the reservation from another path of this node, like `preempt` but without aborting commands."""
-        self._send(Action.PREEMPT, key, former_key)
+        self._send(Action.PREEMPT, key, previous_key)
 
     def _send(self, action: Action, key: int, new_key: int) -> None:
         command, parameters = commands.out_command(action, key, new_key, self._writers)

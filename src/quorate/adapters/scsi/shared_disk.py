@@ -48,8 +48,8 @@ class SharedDisk:
         self.reservation()
         return self._over(self._working()[0])
 
-    def take(self, key: int, former: int) -> None:
-        """Register `key`, and take the reservation from the key `former`. 0 means that there is no reservation.
+    def take(self, key: int, previous: int) -> None:
+        """Register `key`, and take the reservation from the key `previous`. 0 means that there is no reservation.
 
         Nothing on this node may write to the disk until this call returns. Raises Conflict if another key has taken the
         reservation in the meantime. Then `key` is not registered.
@@ -58,7 +58,7 @@ class SharedDisk:
         with contextlib.suppress(Conflict):
             # If a path of this node held the reservation with a previous key, the new key keeps it.
             if self.reservation().key != key:
-                self._on_any(lambda path: path.preempt(key, former) if former else path.reserve(key))
+                self._on_any(lambda path: path.preempt(key, previous) if previous else path.reserve(key))
         if not self._shut_others_out(key):
             self._on_each(lambda path: path.register(0))
             raise Conflict("another key has the reservation")

@@ -47,17 +47,17 @@ async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
 
 
 async def check_properties(
-    call: Call[Any], type_name: str, given: Mapping[str, PropertyValue], present: ResourceSpec | None
+    call: Call[Any], type_name: str, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> list[Problem]:
     """Validate a new or changed resource's properties on all possible owners, if its type supports that."""
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
-    if manifest is None or not manifest.tries_values or (values := tried_values(manifest, given, present)) is None:
+    if manifest is None or not manifest.tries_values or (values := tried_values(manifest, given, current)) is None:
         return []
     question = NodeQuestion(type=manifest.name, properties=values, is_patient=True)
-    owners = possible_nodes(view, present) if present is not None else sorted(view.nodes)
+    owners = possible_nodes(view, current) if current is not None else sorted(view.nodes)
     asked = [view.nodes[node].record for node in owners if node in view.authority.up()]
     answers = dict.fromkeys(owners) | await _ask_nodes(call, question, asked)
-    return value_problems(view, manifest, answers, is_new=present is None)
+    return value_problems(view, manifest, answers, is_new=current is None)
 
 
 async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:

@@ -18,7 +18,7 @@ from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.inputs import shown_problems
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, type_violations
 from quorate.control.configuration.commands import FileInput
-from quorate.control.configuration.present import desired_state, present_configuration, secret_notes
+from quorate.control.configuration.present import current_configuration, desired_state, secret_notes
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import TemporarilyRefused, in_order
@@ -51,7 +51,7 @@ async def export_file(call: Call[NoInput]) -> ConfigurationText:
     context, view = call.context, call.context.view
     if view.cluster is None:
         raise not_formed(context)
-    found = present_configuration(view, context.types, call.query.get("managed_by"), states=call.flag("states"))
+    found = current_configuration(view, context.types, call.query.get("managed_by"), states=call.flag("states"))
     comments = [
         f"Configuration of cluster {view.cluster.record.name}.",
         "Change this file, look at the plan, and then let the cluster follow:",
@@ -90,12 +90,12 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
         ):
             if name in violations:
                 new = CanRunRequest(type=entry.type, possible_owners=entry.possible_owners)
-                present = find_resource(view, name, [])
-                values = {**dict.fromkeys(present.properties if present is not None else ()), **entry.properties}
+                current = find_resource(view, name, [])
+                values = {**dict.fromkeys(current.properties if current is not None else ()), **entry.properties}
                 violations[name] = [
                     *await check_unit(call, new, violations[name]),
-                    *await check_properties(call, entry.type, values, present),
-                    *(() if present else await check_disks(call, replace(new, properties=entry.properties))),
+                    *await check_properties(call, entry.type, values, current),
+                    *(() if current else await check_disks(call, replace(new, properties=entry.properties))),
                 ]
     agents = {device.agent for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))

@@ -34,9 +34,9 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
 async def _check_drill(call: Call[NewDrill]) -> list[Problem]:
     """Return every reason why the drill may not start now. Runs in a worker: the forecast takes a second."""
     context = call.context
-    present, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
-    drill = drills.requested_drill(present, call.body, call.change_context())
-    return await call.worker.run(_judge, present, drill, wall_s)
+    current, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
+    drill = drills.requested_drill(current, call.body, call.change_context())
+    return await call.worker.run(_judge, current, drill, wall_s)
 
 
 def _judge(view: ClusterView, drill: Drill, wall_s: float) -> list[Problem]:

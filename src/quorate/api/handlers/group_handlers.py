@@ -164,14 +164,14 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
 async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
     """Change a resource's properties, dependencies or possible owners. A new health check is run immediately."""
     view, violations = call.context.view, list[Problem]()
-    present = find_resource(view, call.name, [])
-    if present is not None and call.body.properties and not call.flag("ignore_agent"):
+    current = find_resource(view, call.name, [])
+    if current is not None and call.body.properties and not call.flag("ignore_agent"):
         violations = await in_thread(
             resource_definition.validate_with_type,
-            *(call.context.types, present.name, present.type, call.body.properties, present, call.body.secrets),
+            *(call.context.types, current.name, current.type, call.body.properties, current, call.body.secrets),
         )
-        violations += await check_properties(call, present.type, call.body.properties, present)
-    check_before = check_id_of(present) if present is not None else ""
+        violations += await check_properties(call, current.type, call.body.properties, current)
+    check_before = check_id_of(current) if current is not None else ""
     answer = await call.run_change(
         lambda view, change_context: resource_definition.change_resource(
             view, call.name, call.body, change_context, violations=violations

@@ -72,7 +72,7 @@ class ConsoleProxy:
             return
         context = _context(certificate, key)
 
-        def use_newest(connection: ssl.SSLObject, _name: str | None, _former: ssl.SSLContext) -> None:
+        def use_newest(connection: ssl.SSLObject, _name: str | None, _previous: ssl.SSLContext) -> None:
             connection.context = self._certificates[endpoint]
 
         context.sni_callback = use_newest

@@ -144,7 +144,7 @@ class ApiServer:
             context.sni_callback = self._use_newest_certificate
             self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unidentified)
 
-    def _use_newest_certificate(self, connection: ssl.SSLObject, _name: str | None, _former: ssl.SSLContext) -> None:
+    def _use_newest_certificate(self, connection: ssl.SSLObject, _name: str | None, _previous: ssl.SSLContext) -> None:
         """SNI callback: give each new connection to the cluster's virtual IP the newest certificate."""
         if self._cluster_tls is not None:
             connection.context = self._cluster_tls
@@ -289,11 +289,11 @@ def _unix_listener(path: Path) -> socket.socket:
             path.unlink()
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        former = os.umask(0o177)
+        previous = os.umask(0o177)
         try:
             listener.bind(str(path))
         finally:
-            os.umask(former)
+            os.umask(previous)
     except OSError:
         listener.close()
         raise

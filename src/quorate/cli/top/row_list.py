@@ -61,7 +61,7 @@ class RowList(ScrollView, can_focus=True):
 
     def show(self, rows: Sequence[Row], *, from_above: bool = False) -> None:
         """Replace all rows. With `from_above`, the first object is selected, else the same one as before."""
-        former, was_at = self.selected, self._at - round(self.scroll_y)
+        previous, was_at = self.selected, self._at - round(self.scroll_y)
         self._rows = rows
         if from_above:
             self._widths, self._at = [], 0
@@ -69,8 +69,8 @@ class RowList(ScrollView, can_focus=True):
         widths = [max(map(_width, column)) for column in _columns(rows)]
         self._widths = [max(pair) for pair in zip(widths, self._widths or widths, strict=True)]
         self.virtual_size = Size(0, len(rows))
-        if former is not None and not from_above:
-            same = (at for at, row in enumerate(rows) if (row.kind, row.name) == (former.kind, former.name))
+        if previous is not None and not from_above:
+            same = (at for at, row in enumerate(rows) if (row.kind, row.name) == (previous.kind, previous.name))
             found = next(same, self._at)
             if found != self._at:
                 self.scroll_to(y=found - was_at, animate=False)

@@ -73,8 +73,8 @@ async def restore(
     backup, wanted, problems = await in_thread(_read, request.archive, context.types)
     same = cluster.id == backup.manifest.cluster_id
     if backup.manifest.functional_level > cluster.functional_level:
-        level, present = backup.manifest.functional_level, cluster.functional_level
-        problems.append(error("backup_newer", where="archive", level=level, present=present))
+        level, current = backup.manifest.functional_level, cluster.functional_level
+        problems.append(error("backup_newer", where="archive", level=level, present=current))
     elif backup.manifest.functional_level < LOWEST_RELEASE:
         older = backup.manifest.functional_level
         problems.append(error("backup_older", where="archive", level=older, lowest=LOWEST_RELEASE))
@@ -90,10 +90,10 @@ async def restore(
     elif not has_errors(problems):
         problems += await in_thread(type_problems, wanted, context.types)
 
-    def present_differences(view: ClusterView) -> list[RestoreUnit]:
+    def current_differences(view: ClusterView) -> list[RestoreUnit]:
         return find_differences(view, wanted, same_cluster=same, restore_group_states=request.restore_group_states)
 
-    found = present_differences(context.view)
+    found = current_differences(context.view)
     busy = busy_groups(context.view, found)
     problems += _busy(busy, force=request.force) + removal_problems(context.view, found)
     problems += lost_label_problems(context.view, wanted, frozenset(group.id for group in busy))
@@ -110,7 +110,7 @@ async def restore(
     detail = f"backup of {manifest.cluster_name} at revision {manifest.revision}, {manifest.at}"
 
     def command(view: ClusterView, snapshot: Snapshot, change_context: ChangeContext) -> Change[RestorePartResult]:
-        left = present_differences(view)
+        left = current_differences(view)
         busy_now = busy_groups(view, left)
         prevented = _busy(busy_now, force=False) + removal_problems(view, left)
         prevented += lost_label_problems(view, wanted, frozenset())
@@ -123,12 +123,12 @@ async def restore(
         )
 
     items: tuple[RestoreItem, ...] = ()
-    former = [(group, context.view.intent(group.id)) for group in busy]
+    previous = [(group, context.view.intent(group.id)) for group in busy]
     try:
-        await _take_offline(context, former, author, reason or "restore of a backup")
+        await _take_offline(context, previous, author, reason or "restore of a backup")
         await restore_saved_files(context, wanted, same_cluster=same)
         for parts in range(MAX_PARTS):
-            names = tuple(key for unit in next_units(present_differences(context.view)) for key in unit.names)
+            names = tuple(key for unit in next_units(current_differences(context.view)) for key in unit.names)
             done = await execute_with_snapshot(context, names, command, new_change_context(context, author, reason))
             if not done.items:
                 offline = left_offline(context.view, found)
@@ -138,7 +138,7 @@ async def restore(
             items += done.items
         raise TemporarilyRefused(Refused([error("restore_unfinished")]))
     except FAILURES as failed:
-        stopped = [group for group, intent in former if _was_stopped(context.view, group.id, intent)]
+        stopped = [group for group, intent in previous if _was_stopped(context.view, group.id, intent)]
         failed.problems += tuple(_offline_warnings(stopped))
         raise
 
@@ -175,20 +175,20 @@ def _offline_warnings(groups: list[GroupSpec]) -> list[Problem]:
     return [warning("group_left_offline", where=group.name, group=group.name) for group in groups]
 
 
-def _was_stopped(view: ClusterView, group: str, former: GroupIntent) -> bool:
+def _was_stopped(view: ClusterView, group: str, previous: GroupIntent) -> bool:
     """Return True if the group's desired state was online before the restore, and is offline now."""
-    return group in view.groups and wants_online(former) and not wants_online(view.intent(group))
+    return group in view.groups and wants_online(previous) and not wants_online(view.intent(group))
 
 
 async def _take_offline(
-    context: Context, former: list[tuple[GroupSpec, GroupIntent]], author: str, reason: str
+    context: Context, previous: list[tuple[GroupSpec, GroupIntent]], author: str, reason: str
 ) -> None:
     """Stop these groups. If one does not stop, give all of them their previous desired states back."""
     try:
-        for group, _ in former:
+        for group, _ in previous:
             await _stop(context, group, new_change_context(context, author, reason))
     except FAILURES:
-        for group, intent in former:
+        for group, intent in previous:
             with contextlib.suppress(*FAILURES):
                 await _start_again(context, group, intent, new_change_context(context, author, "the restore failed"))
         raise
@@ -203,14 +203,16 @@ async def _stop(context: Context, group: GroupSpec, change_context: ChangeContex
         raise TemporarilyRefused(Refused([late]))
 
 
-async def _start_again(context: Context, group: GroupSpec, former: GroupIntent, change_context: ChangeContext) -> None:
+async def _start_again(
+    context: Context, group: GroupSpec, previous: GroupIntent, change_context: ChangeContext
+) -> None:
     """Restore the previous desired states of a group that the restore stopped."""
 
     def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
-        if not _was_stopped(view, group.id, former):
+        if not _was_stopped(view, group.id, previous):
             return no_change(ChangeResult(id=group.id, name=group.name, changed=False))
         intent = view.intent(group.id)
-        wanted = replace(intent, persistent_state=former.persistent_state, own_states=former.own_states)
+        wanted = replace(intent, persistent_state=previous.persistent_state, own_states=previous.own_states)
         return change_group_intent(view, group, wanted, change_context, "online")
 
     await execute(context, command, change_context)

@@ -77,7 +77,7 @@ async def _put(
             raise Refused([error("restore_unfinished", where=spec.name)])
     most = max(state.chunks, there.record.most if there is not None else 0)
     made = replace(state, slot=slot, begun_chunks=most, problem="", node=0)
-    present = with_damaged_revisions(view, (guard(key, there),))
-    done = await context.store.commit((*guards, *present), [Put(key, encode(made))], timeout_s=WRITE_LIMIT_S)
+    state_guards = with_damaged_revisions(view, (guard(key, there),))
+    done = await context.store.commit((*guards, *state_guards), [Put(key, encode(made))], timeout_s=WRITE_LIMIT_S)
     if not done.succeeded:
         raise Refused([error("restore_unfinished", where=spec.name)])

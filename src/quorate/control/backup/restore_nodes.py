@@ -25,8 +25,8 @@ def restored_nodes(view: ClusterView, wanted: BackupContents) -> Iterator[tuple[
 
 def lost_label_problems(view: ClusterView, wanted: BackupContents, stopped: frozenset[str]) -> Iterator[Problem]:
     """Yield a problem for each label that a running group would lose. `stopped` are the ids of groups that stop."""
-    for present, restored in restored_nodes(view, wanted):
-        yield from label_problems(view, present, restored, stopped)
+    for current, restored in restored_nodes(view, wanted):
+        yield from label_problems(view, current, restored, stopped)
 
 
 def kept_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> Iterator[Problem]:
@@ -34,8 +34,8 @@ def kept_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_clu
     for there in wanted.nodes:
         if (known := view.nodes.get(there.node)) is not None and known.record.weight != there.weight:
             yield warning("node_weight_kept", where=known.record.name, node=known.record.name, weight=there.weight)
-    present = view.quorum.record if view.quorum is not None else QuorumSpec()
-    if differences := [one for one in _settings(view, wanted.quorum or present) if one not in _settings(view, present)]:
+    current = view.quorum.record if view.quorum is not None else QuorumSpec()
+    if differences := [one for one in _settings(view, wanted.quorum or current) if one not in _settings(view, current)]:
         yield warning("quorum_settings_kept", where="quorum", settings=", ".join(differences))
     if not same_cluster:
         yield warning("access_not_restored", where="users")

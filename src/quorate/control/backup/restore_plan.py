@@ -141,8 +141,8 @@ def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[
         if spec is None:
             problems.append(warning("network_left_out", where=there.name, network=there.name))
         elif spec.role != there.role:
-            role, former = spec.role, there.role
-            kept = warning("network_role_kept", where=spec.name, network=spec.name, role=role, former=former)
+            role, previous = spec.role, there.role
+            kept = warning("network_role_kept", where=spec.name, network=spec.name, role=role, former=previous)
             problems.append(kept)
     return problems
 
@@ -237,8 +237,8 @@ def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreUni
     shown = replace(spec, properties=with_node_names(view, spec.properties))
     action = RestoreItem(action="added", kind="resource", name=name, detail=_contents(shown))
     if known is not None:
-        former = replace(known.record, properties=with_node_names(view, known.record.properties))
-        action = RestoreItem(action="changed", kind="resource", name=name, detail=_fields(former, shown))
+        previous = replace(known.record, properties=with_node_names(view, known.record.properties))
+        action = RestoreItem(action="changed", kind="resource", name=name, detail=_fields(previous, shown))
         kept = {point.id for point in spec.checkpoints}
         unit.writes += saved_data_deletions(view, spec.id, [p for p in known.record.checkpoints if p.id not in kept])
     unit.items.append(action)
@@ -312,8 +312,8 @@ def _restored_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUn
     for name, record in sorted(wanted.types.items()):
         known, key = view.registered_types.get(name), keys.SPEC_TYPE + name
         if known is None or known.record != record or key in view.damaged:
-            former = f"{known.record.version} -> " if known is not None else ""
-            detail = f"code that runs as root, version {former}{record.version}"
+            previous = f"{known.record.version} -> " if known is not None else ""
+            detail = f"code that runs as root, version {previous}{record.version}"
             item = RestoreItem(action="changed" if known else "added", kind="resource_type", name=name, detail=detail)
             found.append(RestoreUnit([item], [guard(key, known)], [put(key, record)]))
     return found
@@ -338,7 +338,7 @@ N = TypeVar("N", FenceDevice, AlertReceiver, CheckSpec)
 def _named_objects(
     kind: Literal["fence_device", "alert_receiver", "check"],
     prefix: str,
-    present: Mapping[str, Known[N]],
+    current: Mapping[str, Known[N]],
     wanted: Mapping[str, N],
     damaged: Container[str],
 ) -> list[RestoreUnit]:
@@ -347,8 +347,8 @@ def _named_objects(
     A fence agent call that is in progress continues.
     """
     found = []
-    for key in sorted({*wanted, *(prefix + name for name in present)}):
-        known, one = present.get(key.removeprefix(prefix)), wanted.get(key)
+    for key in sorted({*wanted, *(prefix + name for name in current)}):
+        known, one = current.get(key.removeprefix(prefix)), wanted.get(key)
         if known is not None and known.record == one and key not in damaged:
             continue
         before = known.record if known is not None else None
@@ -365,12 +365,12 @@ def _named_objects(
 def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
     """Return one unit for all nodes and fault domains that differ, because they refer to each other."""
     unit = RestoreUnit()
-    for present, restored in restored_nodes(view, wanted):
-        key = f"{keys.SPEC_NODE}{present.node}"
+    for current, restored in restored_nodes(view, wanted):
+        key = f"{keys.SPEC_NODE}{current.node}"
         unit.items.append(
-            RestoreItem(action="changed", kind="node", name=present.name, detail=_fields(present, restored))
+            RestoreItem(action="changed", kind="node", name=current.name, detail=_fields(current, restored))
         )
-        unit.guards.append(guard(key, view.nodes[present.node]))
+        unit.guards.append(guard(key, view.nodes[current.node]))
         unit.writes.append(put(key, restored))
     tree = wanted.fault_domains or created_domains(view)
     before, after = created_domains(view).domains, tree.domains
@@ -396,29 +396,29 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
             unit.items.append(RestoreItem(action="changed", kind="cluster", name=spec.name, detail=fields))
             unit.guards.append(guard(keys.SPEC_CLUSTER, known))
             unit.writes.append(put(keys.SPEC_CLUSTER, spec))
-    for present, there in _networks(view, wanted):
-        if present is None:
+    for current, there in _networks(view, wanted):
+        if current is None:
             continue
         restored = {spec.node for spec in wanted.nodes}
-        texts = {node: text for node, text in present.interface_descriptions.items() if node not in restored}
-        renewed = replace(present, description=there.description, metric=there.metric, auto_metric=there.auto_metric)
+        texts = {node: text for node, text in current.interface_descriptions.items() if node not in restored}
+        renewed = replace(current, description=there.description, metric=there.metric, auto_metric=there.auto_metric)
         renewed = replace(renewed, interface_descriptions=texts | there.interface_descriptions)
-        if renewed != present:
-            fields = _fields(present, renewed)
-            unit.items.append(RestoreItem(action="changed", kind="network", name=present.name, detail=fields))
-            unit.guards.append(guard(keys.SPEC_NETWORK + present.id, view.networks[present.id]))
-            unit.writes.append(put(keys.SPEC_NETWORK + present.id, renewed))
+        if renewed != current:
+            fields = _fields(current, renewed)
+            unit.items.append(RestoreItem(action="changed", kind="network", name=current.name, detail=fields))
+            unit.guards.append(guard(keys.SPEC_NETWORK + current.id, view.networks[current.id]))
+            unit.writes.append(put(keys.SPEC_NETWORK + current.id, renewed))
     return unit
 
 
-def _wanted_cluster(present: ClusterSpec, there: ClusterSpec, *, same_cluster: bool) -> ClusterSpec:
+def _wanted_cluster(current: ClusterSpec, there: ClusterSpec, *, same_cluster: bool) -> ClusterSpec:
     """Return the cluster's record with the properties from the backup.
 
     The name is restored only in the cluster that the backup came from. Networks, numbers, the functional level and the
     record of a destruction are never restored.
     """
     values = {definition.name: getattr(there, definition.name) for definition in CLUSTER_PROPERTIES}
-    return with_settled_profile(present, replace(present, **values, name=there.name if same_cluster else present.name))
+    return with_settled_profile(current, replace(current, **values, name=there.name if same_cluster else current.name))
 
 
 def _networks(view: ClusterView, wanted: BackupContents) -> list[tuple[NetworkSpec | None, NetworkSpec]]:

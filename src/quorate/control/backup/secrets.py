@@ -86,31 +86,31 @@ def restore_secrets(
     after = wanted.as_view()
     for key, device in wanted.fences.items():
         fence = view.fence_devices.get(key.removeprefix(store_keys.SPEC_FENCE))
-        present = fence.record.secrets if fence is not None and _is_same_device(fence.record, device) else {}
-        wanted.fences[key] = _restore_secret_values(after, device, present, own, saved, problems, preview=preview)
+        current = fence.record.secrets if fence is not None and _is_same_device(fence.record, device) else {}
+        wanted.fences[key] = _restore_secret_values(after, device, current, own, saved, problems, preview=preview)
     for key, receiver in wanted.receivers.items():
         known = view.alert_receivers.get(key.removeprefix(store_keys.SPEC_ALERT))
-        present = known.record.secrets if known is not None and _is_same_receiver(known.record, receiver) else {}
-        wanted.receivers[key] = _restore_secret_values(after, receiver, present, own, saved, problems, preview=preview)
+        current = known.record.secrets if known is not None and _is_same_receiver(known.record, receiver) else {}
+        wanted.receivers[key] = _restore_secret_values(after, receiver, current, own, saved, problems, preview=preview)
     for own_id, spec in wanted.resources.items():
         resource = view.resources.get(own_id)
-        present = resource.record.secrets if resource is not None else {}
-        wanted.resources[own_id] = _restore_secret_values(after, spec, present, own, saved, problems, preview=preview)
+        current = resource.record.secrets if resource is not None else {}
+        wanted.resources[own_id] = _restore_secret_values(after, spec, current, own, saved, problems, preview=preview)
     return list(dict.fromkeys(problems))
 
 
-def _is_same_device(present: FenceDevice, wanted: FenceDevice) -> bool:
-    return (present.agent, present.parameters) == (wanted.agent, wanted.parameters)
+def _is_same_device(current: FenceDevice, wanted: FenceDevice) -> bool:
+    return (current.agent, current.parameters) == (wanted.agent, wanted.parameters)
 
 
-def _is_same_receiver(present: AlertReceiver, wanted: AlertReceiver) -> bool:
-    return (present.way, present.target, present.server) == (wanted.way, wanted.target, wanted.server)
+def _is_same_receiver(current: AlertReceiver, wanted: AlertReceiver) -> bool:
+    return (current.way, current.target, current.server) == (wanted.way, wanted.target, wanted.server)
 
 
 def _restore_secret_values(
     view: ClusterView,
     holder: H,
-    present: Mapping[str, Secret],
+    current: Mapping[str, Secret],
     own: SecretKeys,
     saved: SecretKeys | None,
     problems: list[Problem],
@@ -119,7 +119,7 @@ def _restore_secret_values(
 ) -> H:
     made = {}
     for name, secret in holder.secrets.items():
-        place, now = place_of(holder, name), present.get(name)
+        place, now = place_of(holder, name), current.get(name)
         keys = saved if secret.key == PASS_PHRASE_KEY else own
         try:
             value = keys.open(secret, place) if keys is not None and not secret.missing else None
@@ -138,8 +138,8 @@ def _restore_secret_values(
     return base.replace(holder, secrets=made)
 
 
-def _has_same_origin(present: Secret, saved: Secret) -> bool:
-    return not present.missing and present.set_by == saved.set_by
+def _has_same_origin(current: Secret, saved: Secret) -> bool:
+    return not current.missing and current.set_by == saved.set_by
 
 
 def _not_restored(view: ClusterView, holder: H, name: str, secret: Secret, now: Secret | None) -> list[Problem]:

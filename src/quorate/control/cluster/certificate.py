@@ -44,11 +44,11 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
         return False
     if known is None:
         return True
-    present = known.record
-    if present.from_site:
+    current = known.record
+    if current.from_site:
         return False
-    is_known_outside = present.keys_number < newest_key_number(view)
-    return is_known_outside or not set(wanted) <= set(present.names) or present.expires_s - now_s < RENEW_S
+    is_known_outside = current.keys_number < newest_key_number(view)
+    return is_known_outside or not set(wanted) <= set(current.names) or current.expires_s - now_s < RENEW_S
 
 
 def make_record(
@@ -129,13 +129,13 @@ def certificate_problems(view: ClusterView, now_s: float) -> list[Problem]:
     return _site_problems(view, known.record, now_s) if known is not None and known.record.from_site else []
 
 
-def _site_problems(view: ClusterView, present: ClusterCertificate, now_s: float) -> list[Problem]:
+def _site_problems(view: ClusterView, current: ClusterCertificate, now_s: float) -> list[Problem]:
     found = []
-    if present.keys_number < newest_key_number(view):
+    if current.keys_number < newest_key_number(view):
         found.append(warning("site_certificate_known", where="certificate"))
-    if present.expires_s - now_s < RENEW_S:
-        found.append(warning("site_certificate_expires", where="certificate", at=utc_words(present.expires_s)))
-    content = _without_issuers(present.certificate)
+    if current.expires_s - now_s < RENEW_S:
+        found.append(warning("site_certificate_expires", where="certificate", at=utc_words(current.expires_s)))
+    content = _without_issuers(current.certificate)
     if missing := [name for name in certificate_names(view) if not content.is_valid_for(name)]:
         found.append(warning("site_certificate_names", where="certificate", names=", ".join(missing)))
     return found

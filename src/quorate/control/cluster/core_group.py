@@ -36,9 +36,9 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
     The caller adds the audit record. An empty address is refused while the cluster has one: the core group must be
     stopped and deleted like any other group.
     """
-    combined, present = CombinedChange(view), cluster_address(view)
+    combined, current = CombinedChange(view), cluster_address(view)
     done = ChangeResult(id=CORE_GROUP, name=address)
-    if address == present:
+    if address == current:
         return combined.change(replace(done, changed=False))
     if not address:
         raise Refused([error("core_address_in_use", where="address", group=view.groups[CORE_GROUP].record.name)])
@@ -48,7 +48,7 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
     properties: dict[str, PropertyValue] = {"address": address, "prefix_length": network.prefixlen}
     if CORE_ADDRESS in view.resources:
         combined.add(change_resource(view, CORE_ADDRESS, ResourceChange(properties=properties), change_context))
-        _publish_address(combined, present, address, change_context)
+        _publish_address(combined, current, address, change_context)
         spec = combined.view.resources[CORE_ADDRESS].record
         if not not_online_problems(combined.view, spec, frozenset({"online", "starting"})):
             restarted = resource_fail(combined.view, CORE_ADDRESS, change_context)  # clients can use the address now
@@ -68,7 +68,7 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
     return combined.change(done)
 
 
-def publish_name(view: ClusterView, former: str, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def publish_name(view: ClusterView, previous: str, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
     """Update the DNS names of the core group after the cluster is renamed. Raises Refused.
 
     Only names whose first label was the previous cluster name change. The transaction has no audit record.
@@ -76,7 +76,7 @@ def publish_name(view: ClusterView, former: str, name: str, change_context: Chan
     combined, published = CombinedChange(view), list[str]()
     for spec in _name_resources(view):
         first, dot, domain = str(spec.properties.get("name", "")).partition(".")
-        if first.casefold() == former.casefold():
+        if first.casefold() == previous.casefold():
             published.append(f"{name.lower()}{dot}{domain}")
             wanted = ResourceChange(properties={"name": published[-1]})
             combined.add(change_resource(combined.view, spec.id, wanted, change_context))
@@ -89,10 +89,10 @@ def _name_resources(view: ClusterView) -> list[ResourceSpec]:
     return sorted((spec for spec in members if spec.type == "network_name"), key=lambda spec: spec.id)
 
 
-def _publish_address(combined: CombinedChange, former: str, address: str, change_context: ChangeContext) -> None:
+def _publish_address(combined: CombinedChange, previous: str, address: str, change_context: ChangeContext) -> None:
     """Point the core group's DNS names at the new address, if they pointed at the previous one."""
     for spec in _name_resources(combined.view):
-        if spec.properties.get("address") == former:
+        if spec.properties.get("address") == previous:
             wanted = ResourceChange(properties={"address": address})
             combined.add(change_resource(combined.view, spec.id, wanted, change_context))
 

@@ -73,10 +73,10 @@ def change_fault_domain(
 ) -> Change[ChangeResult]:
     """Rename, move or describe a fault domain. Its contents move with it."""
     domains = fault_domains(view)
-    former = _require(domains, name)
+    previous = _require(domains, name)
     given = {field: value for field in request.__struct_fields__ if (value := getattr(request, field)) is not None}
-    changed = replace(former, **given)
-    old, new = former.name.casefold(), changed.name.casefold()
+    changed = replace(previous, **given)
+    old, new = previous.name.casefold(), changed.name.casefold()
     problems = _name_problems(domains, changed) if old != new else []
     del domains[old]
     domains[new] = changed
@@ -85,7 +85,7 @@ def change_fault_domain(
         raise Refused(problems)
     domains |= {key: replace(one, parent=changed.name) for key, one in domains.items() if one.parent.casefold() == old}
     places = {node: changed.name if place.casefold() == old else place for node, place in _places(view).items()}
-    verb = "rename" if changed.name != former.name else "set"
+    verb = "rename" if changed.name != previous.name else "set"
     return _write(view, domains, _kept(view, domains, changed.name), places, change_context, verb, changed.name)
 
 
@@ -141,8 +141,8 @@ def import_fault_domains(
 
 def _losses(view: ClusterView, domains: Domains, places: Places) -> Iterator[Problem]:
     """Yield warnings about the fault domains that an import deletes, and the nodes that it leaves in none."""
-    former = fault_domains(view)
-    if deleted := [f"{former[key].kind} {former[key].name}" for key in sorted(former.keys() - domains.keys())]:
+    previous = fault_domains(view)
+    if deleted := [f"{previous[key].kind} {previous[key].name}" for key in sorted(previous.keys() - domains.keys())]:
         yield warning("fault_domains_deleted", where="domains", names=", ".join(deleted))
     if left := [node_name(view, node) for node, place in _places(view).items() if place and not places[node]]:
         yield warning("nodes_leave_fault_domains", where="domains", nodes=", ".join(left))

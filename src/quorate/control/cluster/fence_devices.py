@@ -136,12 +136,12 @@ def change_device(
     changed = with_secrets(
         replace(device, parameters={**left, **asked.parameters}), {n: given[n] for n in hidden}, change_context
     )
-    present = view.fence_devices[name.casefold()]
-    answer = ChangeResult(id=device.name, name=device.name, changed=changed != present.record)
-    if changed == present.record:
+    current = view.fence_devices[name.casefold()]
+    answer = ChangeResult(id=device.name, name=device.name, changed=changed != current.record)
+    if changed == current.record:
         return no_change(answer)
     key = _key(device.name)
-    change = Change((guard(key, present),), (put(key, changed),), answer)
+    change = Change((guard(key, current),), (put(key, changed),), answer)
     return audited(change, change_context, "set", "fence_device")
 
 

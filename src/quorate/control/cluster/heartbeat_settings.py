@@ -47,24 +47,24 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
     return found
 
 
-def with_settled_profile(former: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
+def with_settled_profile(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
     """Return the changed record, with `settled_profile` naming the previous profile until etcd uses the new one.
 
     A cluster created by an older release has no `settled_profile` yet.
     """
-    if changed.profile == former.profile or former.settled_profile:
+    if changed.profile == previous.profile or previous.settled_profile:
         return changed
-    return replace(changed, settled_profile=former.profile)
+    return replace(changed, settled_profile=previous.profile)
 
 
 def takeover_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Problem, ...]:
     """Return a warning with the old and new takeover bound, if a change of the lease or profile alters it."""
-    former = view.cluster_spec
-    if (former.profile, former.lease_ms) == (changed.profile, changed.lease_ms):
+    previous = view.cluster_spec
+    if (previous.profile, previous.lease_ms) == (changed.profile, changed.lease_ms):
         return ()
     old_s, new_s = (
         f"{takeover_bound_s(view, slowest_timings(view, replace(one, settled_profile=''))):.1f}"
-        for one in (former, changed)
+        for one in (previous, changed)
     )
     return (warning("takeover_changes", where="cluster", former=old_s, new=new_s),) if old_s != new_s else ()
 

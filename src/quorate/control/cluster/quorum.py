@@ -34,17 +34,17 @@ def set_quorum(
 
     `storage_problems` are the problems that the node handling the request found with the requested quorum storage.
     """
-    former = view.quorum_spec
+    previous = view.quorum_spec
     problems = [*storage_problems]
-    model = request.model if request.model is not None else former.model
+    model = request.model if request.model is not None else previous.model
     if model not in MODELS:
         problems.append(unknown_input("quorum model", model, MODELS, "model"))
         raise Refused(problems)
     kind, path = requested_storage(request)
-    problems += _storage_problems(request, former, model, kind, path)
+    problems += _storage_problems(request, previous, model, kind, path)
     if kind == "block_device" and not storage_problems:
         problems += disk_user_problems(view, change_context.types, path, "storage")
-    lower = former.lower_priority_node
+    lower = previous.lower_priority_node
     if request.lower_priority_node is not None:
         node = (
             find_node(view, request.lower_priority_node, problems, "lower_priority_node")
@@ -52,21 +52,21 @@ def set_quorum(
             else None
         )
         lower = node.node if node is not None else 0
-    if model != former.model:
+    if model != previous.model:
         problems += _model_change_problems(view, model)
     if problems:
         raise Refused(problems)
     wanted = replace(
-        former,
+        previous,
         model=model,
-        kind=kind or former.kind,
-        path=path or former.path,
-        profile=view.cluster_spec.profile if kind and not former.kind else former.profile,
-        dynamic_votes=former.dynamic_votes if request.dynamic_votes is None else request.dynamic_votes,
+        kind=kind or previous.kind,
+        path=path or previous.path,
+        profile=view.cluster_spec.profile if kind and not previous.kind else previous.profile,
+        dynamic_votes=previous.dynamic_votes if request.dynamic_votes is None else request.dynamic_votes,
         lower_priority_node=lower,
     )
-    done = ChangeResult(id="quorum", name="quorum", changed=wanted != former)
-    if wanted == former:
+    done = ChangeResult(id="quorum", name="quorum", changed=wanted != previous)
+    if wanted == previous:
         return no_change(done)
     change = Change((guard(keys.SPEC_QUORUM, view.quorum),), (put(keys.SPEC_QUORUM, wanted),), done)
     detail = f"{wanted.model} {wanted.kind} {wanted.path}".strip()
@@ -93,7 +93,7 @@ def _named_storages(request: QuorumRequest) -> dict[StorageKind, str]:
 
 
 def _storage_problems(
-    request: QuorumRequest, former: QuorumSpec, model: str, kind: StorageKind, path: str
+    request: QuorumRequest, previous: QuorumSpec, model: str, kind: StorageKind, path: str
 ) -> list[Problem]:
     found: list[Problem] = []
     if len(_named_storages(request)) > 1:
@@ -101,7 +101,7 @@ def _storage_problems(
     if model == "node_majority" and kind:
         found.append(error("quorum_storage_unused", where="storage"))
     light = model == "light_witness"
-    named_kind = kind or former.kind
+    named_kind = kind or previous.kind
     if light and not named_kind:
         found.append(error("light_witness_missing", where="storage"))
     elif model != "node_majority" and not named_kind:
@@ -114,10 +114,10 @@ def _storage_problems(
         found += witness_form_problems(path)
     elif kind and not path.startswith("/"):
         found.append(error("quorum_path_relative", where="storage", path=quoted(path)))
-    if model == "disk_only" and (kind or former.kind) == "witness":
+    if model == "disk_only" and (kind or previous.kind) == "witness":
         found.append(error("witness_not_alone", where="model"))
-    if kind and former.kind and (kind, path) != (former.kind, former.path):
-        found.append(error("quorum_storage_in_use", where="storage", path=former.path))
+    if kind and previous.kind and (kind, path) != (previous.kind, previous.path):
+        found.append(error("quorum_storage_in_use", where="storage", path=previous.path))
     return found
 
 

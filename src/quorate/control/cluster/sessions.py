@@ -55,9 +55,9 @@ def set_password(
     If `role` is empty, the user keeps the role of the current password, or else that of the certificates if they all
     agree.
     """
-    problems, present = name_problems(name, "name"), view.passwords.get(name.casefold())
+    problems, current = name_problems(name, "name"), view.passwords.get(name.casefold())
     if not role:
-        role = present.record.role if present is not None else _role_of_certificates(view, name, change_context.at_s)
+        role = current.record.role if current is not None else _role_of_certificates(view, name, change_context.at_s)
     if not role:
         problems.append(error("role_needed", where="role", name=quoted(name)))
     elif role not in get_args(RoleName):
@@ -68,7 +68,7 @@ def set_password(
     chosen = next(one for one in get_args(RoleName) if one == role)
     record = Password(name=name, role=chosen, hash=hashed, set_at=change_context.at, author=change_context.author)
     change = Change(
-        (guard(key, present),),
+        (guard(key, current),),
         (put(key, record), *end_access(view, name)),
         ChangeResult(id=name.casefold(), name=name, warnings=_higher_role_warnings(view, record, change_context.at_s)),
     )
@@ -107,11 +107,11 @@ def begin_session(view: ClusterView, session: str, record: SignedIn) -> Change[S
     return Change((guard(key, None),), (put(key, record), *deletions), record)
 
 
-def unneeded_sessions(present: Mapping[str, SignedIn], new: SignedIn, valid: Container[str]) -> list[str]:
+def unneeded_sessions(current: Mapping[str, SignedIn], new: SignedIn, valid: Container[str]) -> list[str]:
     """Return the sessions to delete when `new` starts: the user's oldest beyond the limit, then the invalid ones."""
-    ended = {own for own, record in present.items() if not _counts(record, valid, new.began_s)}
-    same = [own for own, record in present.items() if own not in ended and _is_of(record, new.name)]
-    same.sort(key=lambda own: -present[own].began_s)
+    ended = {own for own, record in current.items() if not _counts(record, valid, new.began_s)}
+    same = [own for own, record in current.items() if own not in ended and _is_of(record, new.name)]
+    same.sort(key=lambda own: -current[own].began_s)
     return [*same[MAX_SESSIONS - 1 :], *sorted(ended)]
 
 
@@ -140,9 +140,9 @@ def make_link(
     now_s, credential = change_context.at_s, caller.credential or node_credential(own_node)
     record = SignInLink(name=caller.name, role=role, until_s=now_s + LINK_S, credential=credential)
     links = {own: known.record for own, known in view.sign_in_links.items()}
-    former = [own for own, link in links.items() if link.name == caller.name]
-    former += [own for own, link in links.items() if link.name != caller.name and link.until_s < now_s]
-    key, deletions = keys.SIGN_IN_LINK + code, [delete(keys.SIGN_IN_LINK + own) for own in former[:MAX_DELETIONS]]
+    previous = [own for own, link in links.items() if link.name == caller.name]
+    previous += [own for own, link in links.items() if link.name != caller.name and link.until_s < now_s]
+    key, deletions = keys.SIGN_IN_LINK + code, [delete(keys.SIGN_IN_LINK + own) for own in previous[:MAX_DELETIONS]]
     return Change((guard(key, None),), (put(key, record), *deletions), record)
 
 

@@ -49,12 +49,12 @@ def issue_certificate(
     the maximum number of certificates, the new one replaces an expired one.
     """
     problems = name_problems(request.name, "name")
-    present = {
+    current = {
         key: one.record for key, one in view.users.items() if one.record.name.casefold() == request.name.casefold()
     }
     replaced = list[str]()
-    if len(present) >= MAX_CERTIFICATES:
-        replaced = [key for key, record in present.items() if record.expires_s <= change_context.at_s][:1]
+    if len(current) >= MAX_CERTIFICATES:
+        replaced = [key for key, record in current.items() if record.expires_s <= change_context.at_s][:1]
         if not replaced:
             problems.append(error("too_many_certificates", where="name", name=request.name, most=MAX_CERTIFICATES))
     if request.role not in get_args(RoleName):

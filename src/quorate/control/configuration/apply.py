@@ -29,7 +29,7 @@ from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.names import ambiguous_name, name_taken
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.specifications import class_of, known_record, object_change, present_record
+from quorate.control.execution.specifications import cached_plain_spec, class_of, known_record, object_change
 from quorate.control.groups.resource_definition import validate_with_type
 from quorate.control.nodes import properties as node_properties
 from quorate.core.cluster_view import ClusterView
@@ -85,7 +85,7 @@ def compare_configuration(
     commands = _run_commands(view, FileInput(wanted), replace(change_context, preview=True))
     found = {one.key: one for one in _changed_objects(view, commands.combined)}
     for key in commands.undeletable:
-        removed = object_change(view, key, present_record(view, key), None)
+        removed = object_change(view, key, cached_plain_spec(view, key), None)
         if removed is not None:
             found[key] = _short(removed, {})
     return tuple(found.values()), tuple(dict.fromkeys(commands.problems))
@@ -100,10 +100,10 @@ def type_violations(view: ClusterView, wanted: Configuration, types: TypeCatalog
     for group_name, group in wanted.groups.items():
         spec = view.find(view.groups, group_name)
         for name, entry in group.resources.items():
-            present = view.member(spec.id, name) if spec is not None else None
-            if present is None or entry.properties != with_node_names(view, present.properties):
+            current = view.member(spec.id, name) if spec is not None else None
+            if current is None or entry.properties != with_node_names(view, current.properties):
                 found[full_name(group_name, name)] = validate_with_type(
-                    types, name, entry.type, entry.properties, present
+                    types, name, entry.type, entry.properties, current
                 )
     return found
 
@@ -178,7 +178,7 @@ def _change_settings(commands: FileCommands) -> None:
 def _changed_objects(view: ClusterView, combined: CombinedChange) -> tuple[ObjectChange, ...]:
     found = list[ObjectChange]()
     for key in combined.writes:
-        before, after = present_record(view, key), present_record(combined.view, key)
+        before, after = cached_plain_spec(view, key), cached_plain_spec(combined.view, key)
         change = object_change(combined.view, key, before, after) if class_of(key) is not None else None
         if change is not None:
             found.append(_short(change, after or {}))

@@ -114,15 +114,15 @@ class FileCommands:
     def _is_consequence(self, problem: Problem) -> bool:
         return problem.code == "name_unknown" and any(quoted(name) in problem.what for name in self._failed)
 
-    def marked(self, path: str, kind: str, settings: Settings, present: Spec | None) -> Settings:
+    def marked(self, path: str, kind: str, settings: Settings, current: Spec | None) -> Settings:
         """Return the settings of an object with its `managed_by` label.
 
         If another file manages the object, add a problem but keep that label, so that further problems are found.
         """
         mark = str(settings.get(MARK) or self.given.wanted.managed_by)
-        if present is not None and present.managed_by not in {"", mark}:
-            mark = present.managed_by
-            self.problems.append(error("managed_by_other", where=path, kind=kind, name=present.name, mark=mark))
+        if current is not None and current.managed_by not in {"", mark}:
+            mark = current.managed_by
+            self.problems.append(error("managed_by_other", where=path, kind=kind, name=current.name, mark=mark))
         return {**{n: v for n, v in settings.items() if n != MARK}, **({MARK: mark} if mark else {})}
 
     def given_secrets(self, name: str, listed: Iterable[str]) -> dict[str, str]:

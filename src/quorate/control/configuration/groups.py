@@ -98,10 +98,10 @@ def _release_groups(commands: FileCommands, wanted: dict[str, GroupSetEntry]) ->
         entry = wanted.get(spec.name.casefold())
         if entry is None and (not mark or spec.managed_by != mark):
             continue  # this file does not manage the set
-        present = set_entry(commands.view, spec).groups
+        current = set_entry(commands.view, spec).groups
         listed = set(map(str.casefold, entry.groups)) if entry is not None else set()
-        left = tuple(name for name in present if name.casefold() in listed)
-        if left != present:
+        left = tuple(name for name in current if name.casefold() in listed)
+        if left != current:
             commands.run(f"group_sets.{spec.name}", group_sets.change_set, spec.id, GroupSetRequest(groups=left))
 
 
@@ -113,20 +113,20 @@ def change_fence_devices(commands: FileCommands) -> None:
 
 def _fence_device(commands: FileCommands, name: str, entry: FenceDeviceEntry) -> None:
     known, path = commands.view.fence_devices.get(name.casefold()), f"fence_devices.{name}"
-    present = known.record if known is not None else None
-    mark = commands.marked(path, "fence device", {MARK: entry.managed_by}, present)
+    current = known.record if known is not None else None
+    mark = commands.marked(path, "fence device", {MARK: entry.managed_by}, current)
     secrets = commands.given_secrets(name, entry.secrets)
     settings = {own: getattr(entry, own) for own in fencing.SETTINGS} | {MARK: mark.get(MARK, "")}
-    if present is None:
+    if current is None:
         new = NewFenceDevice(name=name, plugs=entry.plugs, parameters=entry.parameters, secrets=secrets, **settings)
         installed = entry.agent not in commands.given.absent_agents
         if not commands.create(name, path, fencing.create_device, new, installed):
             return
     else:
         wanted = replace(entry, secrets=tuple(sorted(entry.secrets)), managed_by=settings[MARK])
-        if secrets or fence_entry(commands.view, present) != wanted:
-            unlisted = dict.fromkeys(present.secrets.keys() - set(entry.secrets))
-            parameters = dict.fromkeys(present.parameters) | unlisted | entry.parameters
+        if secrets or fence_entry(commands.view, current) != wanted:
+            unlisted = dict.fromkeys(current.secrets.keys() - set(entry.secrets))
+            parameters = dict.fromkeys(current.parameters) | unlisted | entry.parameters
             change = FenceChange(parameters=parameters, secrets={**secrets}, plugs=entry.plugs, **settings)
             commands.run(path, fencing.change_device, name, change)
     commands.name_missing_secrets(path, keys.SPEC_FENCE + name.casefold(), entry.secrets)
@@ -140,18 +140,18 @@ def change_alert_receivers(commands: FileCommands) -> None:
 
 def _alert_receiver(commands: FileCommands, name: str, entry: AlertReceiverEntry) -> None:
     known, path = commands.view.alert_receivers.get(name.casefold()), f"alert_receivers.{name}"
-    present = known.record if known is not None else None
-    mark = commands.marked(path, "alert receiver", {MARK: entry.managed_by}, present)
+    current = known.record if known is not None else None
+    mark = commands.marked(path, "alert receiver", {MARK: entry.managed_by}, current)
     secrets = commands.given_secrets(name, entry.secrets)
     settings = {own: getattr(entry, own) for own in alerts.SETTINGS} | {MARK: mark.get(MARK, "")}
-    if present is None:
+    if current is None:
         new = NewAlertReceiver(name=name, secrets=secrets, **settings)
         if not commands.create(name, path, alerts.create_receiver, new):
             return
     else:
         wanted = replace(entry, secrets=tuple(sorted(entry.secrets)), managed_by=settings[MARK])
-        if secrets or receiver_entry(present) != wanted:
-            unlisted = dict.fromkeys(present.secrets.keys() - set(entry.secrets))
+        if secrets or receiver_entry(current) != wanted:
+            unlisted = dict.fromkeys(current.secrets.keys() - set(entry.secrets))
             change = AlertReceiverChange(secrets={**unlisted, **secrets}, **settings)
             commands.run(path, alerts.change_receiver, name, change)
     commands.name_missing_secrets(path, keys.SPEC_ALERT + name.casefold(), entry.secrets)

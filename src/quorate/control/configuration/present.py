@@ -57,7 +57,7 @@ N = TypeVar("N", bound=_Named)
 E = TypeVar("E", GroupEntry, ResourceEntry, GroupSetEntry)
 
 
-def present_configuration(
+def current_configuration(
     view: ClusterView, types: TypeCatalogue, mark: str | None = None, *, states: bool = False
 ) -> Configuration:
     """Return the configuration of the cluster.

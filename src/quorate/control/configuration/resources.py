@@ -122,11 +122,11 @@ def _secrets(commands: FileCommands, member: _Member) -> Settings:
 def _change_checkpoints(commands: FileCommands, member: _Member, spec: ResourceSpec) -> None:
     entry = member.entry
     wanted = dict.fromkeys(entry.checkpoints, False) | dict.fromkeys(entry.secret_checkpoints, True)
-    present = {point.path: point.secret for point in spec.checkpoints}
-    for path, secret in present.items():
+    current = {point.path: point.secret for point in spec.checkpoints}
+    for path, secret in current.items():
         if wanted.get(path) is not secret:
             commands.run(member.path, checkpoints.remove_checkpoint, spec.id, path)
     for path, secret in wanted.items():
-        if present.get(path) is not secret:
+        if current.get(path) is not secret:
             new = NewCheckpoint(path=path, secret=secret)
             commands.run(f"{member.path}.checkpoints", checkpoints.add_checkpoint, spec.id, new, part=path)

@@ -94,13 +94,13 @@ class EventDescriptions:
         return [ClusterEvent("membership_changed", "cluster", data, {"members": names})]
 
     def _describe_suspensions(self, view: ClusterView) -> Iterator[ClusterEvent]:
-        former, self._suspended = self._suspended, view.suspended_nodes
-        for node in sorted(self._suspended - former):
+        previous, self._suspended = self._suspended, view.suspended_nodes
+        for node in sorted(self._suspended - previous):
             owners = (known.record.owner for group in view.suspended_groups if (known := view.assignments.get(group)))
             count = sum(owner == node for owner in owners)
             data: Data = {"node": node, "groups": count}
             yield ClusterEvent("node_suspended", node_name(view, node), data, {"frozen": counted(count, "group")})
-        for node in sorted(former - self._suspended):
+        for node in sorted(previous - self._suspended):
             yield ClusterEvent("node_suspension_ended", node_name(view, node), {"node": node})
 
     def _describe_key(self, view: ClusterView, key: str) -> Iterator[ClusterEvent]:
@@ -140,31 +140,31 @@ class EventDescriptions:
 
         The list of nodes also contains nodes that belong to the cluster but were never up.
         """
-        known, former = view.nodes.get(node), self._nodes.get(node)
+        known, previous = view.nodes.get(node), self._nodes.get(node)
         if known is None:
-            if former is not None:
+            if previous is not None:
                 del self._nodes[node]
                 self._members.pop(node, None)
                 self._intents.pop(node, None)
-                yield ClusterEvent("node_evicted", former, {"node": node})
+                yield ClusterEvent("node_evicted", previous, {"node": node})
             return
         name = self._nodes[node] = known.record.name
-        if former is None:
+        if previous is None:
             yield ClusterEvent("node_added", name, {"node": node})
-        elif former != name:
-            yield ClusterEvent("node_renamed", name, {"node": node}, {"former": former})
+        elif previous != name:
+            yield ClusterEvent("node_renamed", name, {"node": node}, {"former": previous})
 
     def _describe_quarantine(self, view: ClusterView, node: int) -> Iterator[ClusterEvent]:
         failures = failures_of(view, node).failures
         found = quarantine(view, node, max(failures)) if failures else None
-        name, former = node_name(view, node), self._quarantined.pop(node, None)
+        name, previous = node_name(view, node), self._quarantined.pop(node, None)
         if found is not None:
             self._quarantined[node] = max(failures)
-            if former == max(failures):
+            if previous == max(failures):
                 return
             data = {"node": node, "failures": found.failures}
             yield ClusterEvent("node_quarantined", name, data, {"times": counted(found.failures, "time")})
-        elif former is not None and not failures and node in view.nodes:  # no event about an evicted node
+        elif previous is not None and not failures and node in view.nodes:  # no event about an evicted node
             yield ClusterEvent("quarantine_cleared", name, {"node": node})
 
     def _describe_incidents(self, view: ClusterView) -> Iterator[ClusterEvent]:
@@ -206,24 +206,24 @@ class EventDescriptions:
         now, before = view.node_intent(node), self._intents.get(node, NodeIntent())
         self._intents[node] = now
         name = node_name(view, node)
-        for code, flag, former in (
+        for code, flag, previous in (
             ("node_leaving_for_good", now.eviction is not None, before.eviction is not None),
             ("node_draining", bool(now.drain), bool(before.drain)),
             ("node_stopping", now.stopping, before.stopping),
             ("node_paused", now.paused, before.paused),
             ("node_resumed", not now.paused, not before.paused),
         ):
-            if flag and not former:
+            if flag and not previous:
                 yield ClusterEvent(code, name, {"node": node})
 
     def _describe_group(self, view: ClusterView, group: str) -> Iterator[ClusterEvent]:
-        known, former = view.stored_groups.get(group), self._names.get(group)
-        if known is not None and former is None:
+        known, previous = view.stored_groups.get(group), self._names.get(group)
+        if known is not None and previous is None:
             self._names[group] = known.record.name
             yield ClusterEvent("group_created", known.record.name)
-        elif known is None and former is not None:
+        elif known is None and previous is not None:
             del self._names[group]
-            yield ClusterEvent("group_deleted", former)
+            yield ClusterEvent("group_deleted", previous)
         elif known is not None:
             self._names[group] = known.record.name
 

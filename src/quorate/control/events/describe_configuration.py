@@ -59,11 +59,11 @@ class SpecificationEvents:
 
 
 def _compare(view: ClusterView, kind: str, now: Value, before: Value) -> Iterator[ClusterEvent]:
-    former, name = _name(before), _name(now)
-    is_renamed = former != name
+    previous, name = _name(before), _name(now)
+    is_renamed = previous != name
     name = view.resource_name(now) if isinstance(now, ResourceSpec) else name
     if is_renamed and kind != "node":
-        yield ClusterEvent(f"{kind}_renamed", name, {"former": former})
+        yield ClusterEvent(f"{kind}_renamed", name, {"former": previous})
     if isinstance(now, ResourceSpec) and isinstance(before, ResourceSpec) and now.group != before.group:
         group = view.groups[now.group].record.name if now.group in view.groups else now.group
         yield ClusterEvent("resource_regrouped", name, {"group": now.group}, {"group": group})

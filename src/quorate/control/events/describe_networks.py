@@ -39,31 +39,31 @@ class NetworkEvents:
             yield from self._describe_interfaces(view, found)
 
     def _describe_spec(self, found: NetworkStatus) -> Iterator[ClusterEvent]:
-        spec, former = found.network, self._specs.get(found.network.id)
+        spec, previous = found.network, self._specs.get(found.network.id)
         self._specs[spec.id] = spec
         data = {"role": spec.role}
-        if former is None:
+        if previous is None:
             yield ClusterEvent("network_added", spec.name, data, {"subnets": ", ".join(spec.prefixes)})
-        elif former.name != spec.name:
-            yield ClusterEvent("network_property.name", spec.name, data, {"former": former.name})
-        elif former != spec:
+        elif previous.name != spec.name:
+            yield ClusterEvent("network_property.name", spec.name, data, {"former": previous.name})
+        elif previous != spec:
             yield ClusterEvent("network_property", spec.name, data)
 
     def _describe_state(self, found: NetworkStatus) -> Iterator[ClusterEvent]:
-        name, former = found.network.name, self._states.get(found.network.id)
+        name, previous = found.network.name, self._states.get(found.network.id)
         self._states[found.network.id] = found.state
-        if former is not None and former != found.state:
-            yield ClusterEvent(f"network_state.{found.state}", name, {"state": found.state, "former": former})
+        if previous is not None and previous != found.state:
+            yield ClusterEvent(f"network_state.{found.state}", name, {"state": found.state, "former": previous})
 
     def _describe_interfaces(self, view: ClusterView, found: NetworkStatus) -> Iterator[ClusterEvent]:
         for interface in found.interfaces:
             key = (found.network.id, interface.node)
-            former = self._interfaces.get(key)
+            previous = self._interfaces.get(key)
             self._interfaces[key] = interface.state
-            if former is None or former == interface.state:
+            if previous is None or previous == interface.state:
                 continue
             name = interface_name(view, found.network, interface)
-            data = {"state": interface.state, "former": former, "node": interface.node}
+            data = {"state": interface.state, "former": previous, "node": interface.node}
             words = {
                 "network": found.network.name,
                 "nodes": ", ".join(node_title(view, node) for node in interface.unreachable),

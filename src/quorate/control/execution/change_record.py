@@ -1,6 +1,6 @@
 """Record the old and new values of every changed spec, in the same transaction (decision 0072).
 
-The id of a change is the id of its audit record. `with_former_values` compares every spec that a transaction writes
+The id of a change is the id of its audit record. `with_previous_values` compares every spec that a transaction writes
 with the cache, and stores the differences in one record beside the audit record. It also guards every changed key that
 the command did not guard itself. So the recorded old value is exactly the one that was replaced.
 """
@@ -33,7 +33,7 @@ def audit_id(change: Change[A]) -> str:
     return next(found, "").removeprefix(keys.AUDIT)
 
 
-def with_former_values(view: ClusterView, change: Change[A]) -> Change[A]:
+def with_previous_values(view: ClusterView, change: Change[A]) -> Change[A]:
     """Return the transaction with one more record: the old and new values of the specs that it changes."""
     own = audit_id(change)
     if not own:

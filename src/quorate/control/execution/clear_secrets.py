@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import TypeVar
 
 from quorate.control.execution.change import Change, ChangeResult
-from quorate.control.execution.specifications import class_of, flatten, present_record, title, to_plain
+from quorate.control.execution.specifications import cached_plain_spec, class_of, flatten, title, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import Value, decode, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, warning
@@ -35,7 +35,7 @@ def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:
     if kind is None or not (b"=" in write.value or b"@" in write.value):
         return
     record = to_plain(decode(write.value, kind[1], write.key))
-    before, name = flatten(write.key, present_record(view, write.key)), title(write.key, None, record)
+    before, name = flatten(write.key, cached_plain_spec(view, write.key)), title(write.key, None, record)
     for field, value in flatten(write.key, record).items():
         if value != before.get(field):
             texts = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, str)]

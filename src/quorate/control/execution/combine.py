@@ -27,7 +27,7 @@ class CombinedChange(MutableState):
     writes: dict[str, Write] = {}
     records: list[AuditRecord] = []
     """The audit record that each command would have written alone."""
-    former_resources: dict[str, ResourceSpec] = {}
+    previous_resources: dict[str, ResourceSpec] = {}
     """The resources as they were before a command that warned about a stale health check."""
 
     def add(self, change: Change[ChangeResult]) -> None:
@@ -47,7 +47,7 @@ class CombinedChange(MutableState):
         self.writes |= made
         known = self.view.resources.get(change.answer.id)
         if known is not None and any(one.code == STALE_CHECK for one in change.answer.warnings):
-            self.former_resources.setdefault(known.record.id, known.record)
+            self.previous_resources.setdefault(known.record.id, known.record)
         values = ((key, write.value if isinstance(write, Put) else None) for key, write in made.items())
         if not self.owns_view:
             self.view = self.view.copy_with_writes(())
@@ -57,7 +57,7 @@ class CombinedChange(MutableState):
         """Return the combined transaction, without warnings about health checks that a later command has fixed."""
         stale = {
             one.what
-            for before in self.former_resources.values()
+            for before in self.previous_resources.values()
             if (after := self.view.resources.get(before.id)) is not None
             for one in stale_check_warnings(self.view, before, after.record)
         }

@@ -16,9 +16,9 @@ from quorate.model.resources.workload import ResourceSpec
 
 def new_disk_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> list[Problem]:
     """Return a problem for each disk that this spec newly gives to a resource, and that is already in use."""
-    present, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
+    current, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
     for name, disk in _disks(types, spec).items():
-        if present is None or present.record.properties.get(name) != disk:
+        if current is None or current.record.properties.get(name) != disk:
             found += disk_user_problems(view, types, disk, f"properties.{name}")
             if (quorum.kind, quorum.path) == ("block_device", disk):
                 found.append(error("disk_of_quorum", where=f"properties.{name}", disk=disk))

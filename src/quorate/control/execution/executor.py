@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Generic, TypeVar
 
 from quorate.control.execution.change import Change, ChangeContext
-from quorate.control.execution.change_record import with_former_values
+from quorate.control.execution.change_record import with_previous_values
 from quorate.control.execution.clear_secrets import with_clear_secret_warnings
 from quorate.control.execution.context import Context
 from quorate.control.execution.copy_rules import copy_problems
@@ -181,7 +181,7 @@ async def _execute(
                     await wait_for_replica(context, newest)
                     continue
             return StartedChange(change.answer, revision)
-        change = with_former_values(context.view, change)
+        change = with_previous_values(context.view, change)
         change = replace(change, guards=with_damaged_revisions(context.view, change.guards))
         committed = await _commit(context, change)
         existed = _was_already_written(committed, change)

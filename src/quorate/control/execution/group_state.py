@@ -127,10 +127,10 @@ def state_of(view: ClusterView, group: str) -> GroupState:
     be online, but that the cluster does not start, is on hold. A cloned group is online as long as one instance is.
     """
     if view.copies.get(group) or (group in view.groups and view.groups[group].record.has_copies):
-        present = {state_of(view, copy) for copy in view.copies.get(group, {}).values()}
+        states_seen = {state_of(view, copy) for copy in view.copies.get(group, {}).values()}
         order: tuple[GroupState, ...] = ("online", "partly_online", "starting", "suspended", "failed", "stopping")
-        is_held = not present and wants_online(view.intent(group)) and bool(view.resources_of.get(group))
-        return next((state for state in order if state in present), "on_hold" if is_held else "offline")
+        is_held = not states_seen and wants_online(view.intent(group)) and bool(view.resources_of.get(group))
+        return next((state for state in order if state in states_seen), "on_hold" if is_held else "offline")
     intent, assignment = view.intent(group), assignment_of(view, group)
     members = view.resources_of.get(group, {}).values()
     states = [

@@ -82,10 +82,10 @@ def name_taken(kind: str, name: str, where: str) -> Problem:
     return error("name_in_use", where=where, kind=readable(kind), name=quoted(name))
 
 
-def name_keys(kind: str, own: str, former: str, wanted: str) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
+def name_keys(kind: str, own: str, previous: str, wanted: str) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
     """Return the guards and writes that update the unique-name index when an object is renamed.
 
     `own` is the id of the object. None are needed if the names differ only in case.
     """
-    old, new = keys.name(kind, former), keys.name(kind, wanted)
+    old, new = keys.name(kind, previous), keys.name(kind, wanted)
     return ((guard(new, None),), (Put(new, own.encode()), delete(old))) if old != new else ((), ())

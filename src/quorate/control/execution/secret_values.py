@@ -146,10 +146,10 @@ def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> di
     return made
 
 
-def is_same_secret(present: Secret | None, value: PropertyValue, place: str, keys: SecretKeys) -> bool:
+def is_same_secret(current: Secret | None, value: PropertyValue, place: str, keys: SecretKeys) -> bool:
     """Return True if the secret is already set to this value."""
     try:
-        return present is not None and keys.open(present, place) == value
+        return current is not None and keys.open(current, place) == value
     except CannotOpen:
         return False
 

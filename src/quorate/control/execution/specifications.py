@@ -83,7 +83,7 @@ def to_plain(record: Value) -> Plain:
     return made
 
 
-def present_record(view: ClusterView, key: str) -> Plain | None:
+def cached_plain_spec(view: ClusterView, key: str) -> Plain | None:
     """Return the cached spec under this key as a plain dict."""
     known = known_record(view, key)
     return to_plain(known.record) if known is not None else None

@@ -343,15 +343,15 @@ def node_stopped(node: int) -> Condition:
     return lambda view: "pending" if node in view.authority.up() else "done"
 
 
-def node_restarted(node: int, former: str) -> Condition:
-    """Return a condition that is met when the node is up again, with an incarnation other than `former`.
+def node_restarted(node: int, previous: str) -> Condition:
+    """Return a condition that is met when the node is up again, with an incarnation other than `previous`.
 
     A node can also get a new incarnation before it stops. Only its next start clears the stop request.
     """
 
     def check(view: ClusterView) -> Outcome:
         known = view.authority.up().get(node)
-        is_back = known is not None and known.record.incarnation != former and not view.node_intent(node).stopping
+        is_back = known is not None and known.record.incarnation != previous and not view.node_intent(node).stopping
         return "done" if is_back else "pending"
 
     return check

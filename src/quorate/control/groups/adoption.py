@@ -7,7 +7,7 @@ from quorate.control.execution.group_state import assignment_of, is_group_offlin
 from quorate.control.execution.lookup import find_group, find_node, guard_intent, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.filters import demands, rule_against
 from quorate.core.placement.replicas import policy_of
@@ -57,8 +57,8 @@ def adopt_data(
     if not _is_stopped(view, group.id):
         problems.append(error("adoption_while_running", where="group", group=group.name))
     for needed in missing_proofs_for_loss(view, group.id):
-        former = node_name(view, needed.node)
-        problems.append(error("former_primary_may_run", where="group", group=group.name, node=former))
+        previous = node_name(view, needed.node)
+        problems.append(error("former_primary_may_run", where="group", group=group.name, node=previous))
     if node is None or problems:
         raise Refused(problems)
     known, place = view.replication.get(spec.id), keys.REPLICATION + spec.id
@@ -121,5 +121,5 @@ def _problem(view: ClusterView, group: str) -> str:
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None or known.record.adoption is None:
         return ""
-    fact = present_facts(view, spec.id).get(known.record.adoption.node)
+    fact = replica_statuses(view, spec.id).get(known.record.adoption.node)
     return fact.problem if fact is not None else ""

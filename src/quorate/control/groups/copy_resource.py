@@ -127,10 +127,10 @@ def _new_resource(
     target: str,
     given: dict[str, PropertyValue],
     made: dict[str, str],
-    former: str,
+    previous: str,
 ) -> NewResource:
     """Return the request to create one copy. The copy depends on other copies where copies exist."""
-    is_same_group = target == former
+    is_same_group = target == previous
     kept = [[made.get(other, other) for other in part if is_same_group or other in made] for part in one.depends_on]
     order = (other for other in one.starts_after if is_same_group or other in made)
     return NewResource(

@@ -92,11 +92,11 @@ def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: Resourc
         yield warning("commits_will_wait", where="common.required_standbys", group=group)
 
 
-def with_renamed_node(view: ClusterView, former: str, name: str) -> Iterator[ResourceSpec]:
+def with_renamed_node(view: ClusterView, previous: str, name: str) -> Iterator[ResourceSpec]:
     """Yield the updated spec of each resource that refers to a renamed node."""
     for known in view.resources.values():
         lists: dict[str, Any] = {
-            field: tuple(name if one.casefold() == former.casefold() else one for one in getattr(known.record, field))
+            field: tuple(name if one.casefold() == previous.casefold() else one for one in getattr(known.record, field))
             for field in NODE_LISTS
         }
         if (changed := replace(known.record, **lists)) != known.record:

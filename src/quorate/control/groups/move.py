@@ -18,7 +18,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import missing_after_move
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.failover.failed_check import would_leave
-from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
 from quorate.core.placement.choose import place, placement_violation
 from quorate.core.placement.replicas import primary_runs
 from quorate.core.placement.state import PlacementState
@@ -105,7 +105,7 @@ def _database_warnings(
     if spec is None or not primary_runs(view, spec):
         return
     owner = view.assignments[group.id].record.owner
-    if (fact := present_facts(view, spec.id).get(owner)) is not None and fact.problem:
+    if (fact := replica_statuses(view, spec.id).get(owner)) is not None and fact.problem:
         yield warning("moved_primary_has_problem", where="group", group=group.name, why=fact.problem)
     if not to:
         best = place(PlacementState(view, change_context.at_s), group, "move", without=frozenset({owner})).best

@@ -14,7 +14,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import counting_replicas, lasting_replicas
 from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.explain.replicas import DescribedReplica, describe_replicas, failing_replicas
-from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
 from quorate.core.placement.replicas import primary_runs, replicas_at_work
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
@@ -113,7 +113,7 @@ def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
     def check(view: ClusterView) -> Outcome:
         requests, assignment = view.intent(done.id).replica_requests, assignment_of(view, done.id)
         node, spec = requested_node(view, done), replicated_resource(view, done.id)
-        fact = present_facts(view, spec.id).get(node) if spec is not None else None
+        fact = replica_statuses(view, spec.id).get(node) if spec is not None else None
         replica = _described(view, done.id, node)
         if fact is None or assignment is None or replica is None:
             return "failed"
@@ -141,7 +141,7 @@ def why_not_back(view: ClusterView, done: ChangeResult, wall_s: float) -> Proble
     if replica.role == "node_down" or (replica.role == "incomplete" and why):
         return _not_there(view, group, node, replica, wall_s)
     spec = replicated_resource(view, group.id)
-    fact = present_facts(view, spec.id).get(node) if spec is not None else None
+    fact = replica_statuses(view, spec.id).get(node) if spec is not None else None
     if fact is not None and fact.details.start_fault:
         return error("replica_keeps_settings", where="node", group=group.name, node=name, why=fact.details.start_fault)
     if why:

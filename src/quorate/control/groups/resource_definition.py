@@ -80,22 +80,22 @@ def validate_with_type(
     name: str,
     type_name: str,
     given: Mapping[str, PropertyValue],
-    present: ResourceSpec | None,
+    current: ResourceSpec | None,
     secrets: Iterable[str] = (),
 ) -> list[Problem]:
     """Have the type's own code validate properties that its manifest allows, and return the problems.
 
-    `present` is the resource if it already exists. `secrets` names further secret properties. This can take seconds, so
+    `current` is the resource if it already exists. `secrets` names further secret properties. This can take seconds, so
     run it in a thread.
     """
     manifest = types.find(type_name)
     if manifest is None:
         return []
-    manifest = manifest.with_secrets((*secrets, *(present.secrets if present is not None else ())))
+    manifest = manifest.with_secrets((*secrets, *(current.secrets if current is not None else ())))
     values = merged_properties(
-        manifest, present.properties if present is not None else {}, read_properties(manifest, given)
+        manifest, current.properties if current is not None else {}, read_properties(manifest, given)
     )
-    secrets_left = present is not None and not present.secrets.keys() <= secret_values(manifest, given).keys()
+    secrets_left = current is not None and not current.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
         return []  # the type must not see invalid values, and cannot validate values without their secrets
     differs = values != general_values(values)
@@ -395,13 +395,13 @@ def _set(secrets: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
 
 
 def merged_properties(
-    manifest: Manifest, present: Mapping[str, PropertyValue], given: Mapping[str, PropertyValue]
+    manifest: Manifest, current: Mapping[str, PropertyValue], given: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
     """Merge the given properties into the current ones. None resets a property to its default."""
-    merged = dict(present)
+    merged = dict(current)
     for name, value in given.items():
         key = manifest.key_of(name)  # an unknown name is kept and reported later
-        if value is None and (manifest.find(property_of(name)) is not None or (AT in key and key in present)):
+        if value is None and (manifest.find(property_of(name)) is not None or (AT in key and key in current)):
             merged.pop(key, None)
         else:
             merged[key] = value

@@ -16,14 +16,14 @@ from quorate.model.shown_text import listed
 
 
 def tried_values(
-    manifest: Manifest, given: Mapping[str, PropertyValue], present: ResourceSpec | None
+    manifest: Manifest, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> dict[str, PropertyValue] | None:
     """Return the resulting non-secret properties for a preflight check, or None if they are invalid or unchanged."""
-    former = present.properties if present is not None else {}
+    previous = current.properties if current is not None else {}
     secrets = {one.name for one in manifest.properties if one.secret}
-    merged = merged_properties(manifest, former, read_properties(manifest, given))
+    merged = merged_properties(manifest, previous, read_properties(manifest, given))
     values = {name: value for name, value in merged.items() if name not in secrets}
-    if (present is not None and values == former) or has_errors(check_properties(manifest, values)):
+    if (current is not None and values == previous) or has_errors(check_properties(manifest, values)):
         return None
     return complete_properties(manifest, values)
 

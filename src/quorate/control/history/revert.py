@@ -17,7 +17,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import execute
-from quorate.control.execution.specifications import changed_fields, class_of, flatten, present_record, title
+from quorate.control.execution.specifications import cached_plain_spec, changed_fields, class_of, flatten, title
 from quorate.control.history.past_changes import ChangeHistory, RecordedChange, read_history
 from quorate.control.history.revert_steps import WantedState, find_steps
 from quorate.core.cluster_view import ClusterView
@@ -108,19 +108,19 @@ def _wanted_object(
 
     Adds a problem for every later change that the revert would also undo.
     """
-    now, kind, name = present_record(view, edit.key), _kind(edit.key), title(edit.key, edit.before, edit.after)
+    now, kind, name = cached_plain_spec(view, edit.key), _kind(edit.key), title(edit.key, edit.before, edit.after)
     if edit.before is not None and now is None and edit.after is not None:
         later = _later_changes(history, past, edit.key)
         problems.append(error("deleted_since", where=name, kind=kind, name=name, changes=later))
         return None
     if now is None:
         return edit.before
-    old, new, present = flatten(edit.key, edit.before), flatten(edit.key, edit.after), flatten(edit.key, now)
+    old, new, current = flatten(edit.key, edit.before), flatten(edit.key, edit.after), flatten(edit.key, now)
     merges = edit.before is not None and edit.after is not None
     if merges:
-        fields = [name for name in changed_fields(old, new) if present.get(name) not in (old.get(name), new.get(name))]
+        fields = [name for name in changed_fields(old, new) if current.get(name) not in (old.get(name), new.get(name))]
     else:  # the object was created again, or it was changed after its creation
-        fields = list(changed_fields(new or old, present))
+        fields = list(changed_fields(new or old, current))
     if fields:
         field_names, later = ", ".join(fields), _later_changes(history, past, edit.key)
         problems.append(
@@ -161,7 +161,7 @@ def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -
     """Return a problem for each part of an object that the commands could not restore."""
     found = []
     for key, value in wanted.items():
-        now = present_record(view, key)
+        now = cached_plain_spec(view, key)
         fields = changed_fields(flatten(key, value), flatten(key, now))
         if key == keys.SPEC_QUORUM:  # the coordinator clears these fields once it has removed the storage's vote
             fields = tuple(field for field in fields if field not in {"kind", "path", "profile"})

@@ -83,14 +83,14 @@ def find_steps(target: WantedState) -> Iterator[Step]:
     view = target.view
     to_delete = [key for key, value in target.wanted.items() if value is None and known_record(view, key) is not None]
     back = [key for key, value in target.wanted.items() if value is not None and known_record(view, key) is None]
-    present = [key for key, value in target.wanted.items() if value is not None and key not in back]
+    current = [key for key, value in target.wanted.items() if value is not None and key not in back]
     unused_checks = [key for key in to_delete if key.startswith(keys.SPEC_CHECK)]  # groups may still need them
     to_delete = [key for key in to_delete if key not in unused_checks]
     for key in reversed(_ordered(to_delete, lambda key: known_record(view, key).record)):  # type: ignore[union-attr]
         yield from _delete_object(view, key)
     for key in _ordered(back, lambda key: record_of(key, target.wanted[key] or {})):
         yield from _recreate_object(target, record_of(key, target.wanted[key] or {}))
-    for key in sorted(present, key=lambda key: key != keys.SPEC_FAULT_DOMAINS):  # nodes refer to fault domains
+    for key in sorted(current, key=lambda key: key != keys.SPEC_FAULT_DOMAINS):  # nodes refer to fault domains
         known = known_record(view, key)
         assert known is not None
         yield from _change_object(target, known.record, record_of(key, target.wanted[key] or {}))
@@ -373,8 +373,8 @@ def _resource_change(target: WantedState, view: ClusterView, now: ResourceSpec, 
 
 
 def _differing(now: Value, wanted: Value, definitions: tuple[PropertyDefinition, ...]) -> dict[str, PropertyValue]:
-    present = values_of(now, definitions)
-    return {name: value for name, value in values_of(wanted, definitions).items() if present[name] != value}
+    current = values_of(now, definitions)
+    return {name: value for name, value in values_of(wanted, definitions).items() if current[name] != value}
 
 
 def _differing_entries(now: dict[str, V], wanted: dict[str, V]) -> dict[str, V | None]:

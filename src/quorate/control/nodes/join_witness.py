@@ -55,9 +55,9 @@ def enrol_witness(
         profile=cluster.profile,
         nodes=tuple(witnessed_node(known.record) for _, known in sorted(view.nodes.items())),
     )
-    former = view.witnesses.get(key_hash or "")
+    previous = view.witnesses.get(key_hash or "")
     if record.used_by:
-        if former is None or not _gets_keys(view, former.record):
+        if previous is None or not _gets_keys(view, previous.record):
             raise Refused([error("token_of_former_witness", where="token")])
         return no_change(answer)
     author = author_guards(view, record, change_context.at_s)
@@ -90,7 +90,7 @@ def enrol_witness(
         if other != key_hash and known.record.endpoint == enrolled.endpoint
     ]
     change = Change(
-        (Unchanged(token.key, token.mod_revision), guard(key, former), *author),
+        (Unchanged(token.key, token.mod_revision), guard(key, previous), *author),
         (put(token.key, used), put(key, enrolled), *map(delete, replaced)),
         answer,
     )

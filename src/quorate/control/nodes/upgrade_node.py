@@ -60,11 +60,11 @@ def upgrade_problems(view: ClusterView) -> list[Problem]:
         if why := software_of(view, node).upgrade_problem:
             name = view.nodes[node].record.name
             found.append(warning("node_not_upgraded", where=f"node.{name}", node=name, why=why))
-        found += installed_etcd_problems(view, node) or _former_etcd_warnings(view, node)
+        found += installed_etcd_problems(view, node) or _previous_etcd_warnings(view, node)
     return found
 
 
-def _former_etcd_warnings(view: ClusterView, node: int) -> list[Problem]:
+def _previous_etcd_warnings(view: ClusterView, node: int) -> list[Problem]:
     spec, etcd = view.nodes[node].record, software_of(view, node).etcd
     if not spec.votes or etcd.restarts or not etcd.running or etcd.installed in {"", etcd.running}:
         return []

@@ -33,9 +33,9 @@ def preview_of(context: ReadContext, changed_view: ClusterView, of: str, *, has_
 
     The prediction modifies `changed_view`, so the caller cannot reuse it.
     """
-    present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
-    found = predict(present, changed_view, decision_time)
-    return replace(_preview_with_names(present, changed_view, found, seen, of), has_changes=has_changes)
+    current, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
+    found = predict(current, changed_view, decision_time)
+    return replace(_preview_with_names(current, changed_view, found, seen, of), has_changes=has_changes)
 
 
 def node_loss(context: ReadContext, names: str) -> Preview:
@@ -108,24 +108,24 @@ def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
 
 
 def _loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
-    present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
-    found = loss_of(present, lost, decision_time)
+    current, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
+    found = loss_of(current, lost, decision_time)
     return replace(
-        _preview_with_names(present, present, found.prediction, seen, of),
+        _preview_with_names(current, current, found.prediction, seen, of),
         keeps_majority=found.keeps_majority,
         further_losses=found.further,
-        needs_proof=tuple(present.groups[group].record.name for group in found.missing_proof),
-        commits_wait=tuple(present.groups[group].record.name for group in found.commits_wait),
+        needs_proof=tuple(current.groups[group].record.name for group in found.missing_proof),
+        commits_wait=tuple(current.groups[group].record.name for group in found.commits_wait),
     )
 
 
 def forecast(context: ReadContext) -> Forecast:
     """Return what would happen if any one node, any one fault domain or the quorum resource were lost now."""
-    present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
-    usual = usual_course(present, decision_time)
+    current, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
+    usual = usual_course(current, decision_time)
     losses = (
-        _loss_view(present, seen, kind, name, loss_of(present, lost, decision_time, usual))
-        for kind, name, lost in _losses(present)
+        _loss_view(current, seen, kind, name, loss_of(current, lost, decision_time, usual))
+        for kind, name, lost in _losses(current)
     )
     return Forecast(as_of=seen, losses=tuple(losses))
 
@@ -162,7 +162,7 @@ def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: Loss) 
 
 
 def _preview_with_names(
-    present: ClusterView, changed_view: ClusterView, found: Prediction, seen: AsOf, of: str, *, reason_data: bool = True
+    current: ClusterView, changed_view: ClusterView, found: Prediction, seen: AsOf, of: str, *, reason_data: bool = True
 ) -> Preview:
     """Build the preview with names instead of ids. Without `reason_data`, reasons are only given as sentences.
 
@@ -171,11 +171,11 @@ def _preview_with_names(
 
     def group(given: str) -> str:
         return next(
-            (view.group_name(given) for view in (changed_view, present) if stored_id(given) in view.groups), given
+            (view.group_name(given) for view in (changed_view, current) if stored_id(given) in view.groups), given
         )
 
     def resource(given: str) -> str:
-        known = changed_view.resources.get(stored_id(given)) or present.resources.get(stored_id(given))
+        known = changed_view.resources.get(stored_id(given)) or current.resources.get(stored_id(given))
         return known.record.name if known is not None else given
 
     def node(given: int) -> str:
@@ -184,7 +184,7 @@ def _preview_with_names(
     def data(reasons: tuple[Reason, ...]) -> tuple[ReasonView, ...]:
         return view_reasons(changed_view, reasons) if reason_data else ()
 
-    away_ms = _interruptions(present, changed_view, found.steps)
+    away_ms = _interruptions(current, changed_view, found.steps)
     steps = tuple(
         StepView(
             group=group(step.group),
@@ -220,7 +220,7 @@ def _preview_with_names(
     return Preview(as_of=seen, of=of, steps=steps, unserved=unserved, waiting=waiting, settled=found.settled)
 
 
-def _interruptions(present: ClusterView, changed_view: ClusterView, steps: Sequence[ForecastStep]) -> dict[int, int]:
+def _interruptions(current: ClusterView, changed_view: ClusterView, steps: Sequence[ForecastStep]) -> dict[int, int]:
     """Estimate the downtime of each group that stops once and starts again. 0 means unknown.
 
     The keys are the indexes of the steps that show it: the step that moves the group, or else the one that starts it.
@@ -237,7 +237,7 @@ def _interruptions(present: ClusterView, changed_view: ClusterView, steps: Seque
         shown = next((number for number in numbers if steps[number].what == "move"), start)
         found[shown] = interruption_ms(
             changed_view.resources_of.get(group, {}),
-            last_durations(present, group),
+            last_durations(current, group),
             steps[stop].resources,
             steps[start].resources,
         )

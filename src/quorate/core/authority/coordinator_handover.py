@@ -71,8 +71,8 @@ class Handover:
         After a repair, heartbeats return path by path. The paths that do not work yet would look like a partition.
         """
         heard = (h for h in context.report.heard if h.peer.node in up and not h.silent)
-        former, self._paths = self._paths, {h.peer.node: len(h.mutual) for h in heard}
-        if any(count > former.get(node, -1) for node, count in self._paths.items()):
+        previous, self._paths = self._paths, {h.peer.node: len(h.mutual) for h in heard}
+        if any(count > previous.get(node, -1) for node, count in self._paths.items()):
             self._healing_until = context.now + max(map(context.suspicion_s, up - {context.node}))
         if context.now >= self._healing_until:
             return False

@@ -38,8 +38,8 @@ class HeartbeatSettings:
         delay_ms = self.delays_ms.get(reach, 0) or self.delays_ms.get("same_subnet", 0)
         threshold = self.thresholds.get(reach, 0) or self.thresholds.get("same_subnet", 0)
         wanted = in_force(self.profile, delay_ms, threshold, self.lease_ms)
-        former = PROFILES.get(self.settled_profile) if self.settled_profile != self.profile else None
-        return wanted if former is None else wanted.safe_beside(former)
+        previous = PROFILES.get(self.settled_profile) if self.settled_profile != self.profile else None
+        return wanted if previous is None else wanted.safe_beside(previous)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,13 +96,15 @@ def paces_of(settings: HeartbeatSettings, node: int, locations: Mapping[int, Nod
     return Paces(made["same_subnet"], by_node)
 
 
-def between(former: Paces, wanted: Paces) -> Paces:
+def between(previous: Paces, wanted: Paces) -> Paces:
     """Return the shorter heartbeat interval and the longer suspicion time for each pair of nodes.
 
     The nodes use these values while a change propagates, so that none suspects a peer that still uses the other values.
     """
-    nodes = former.by_node.keys() | wanted.by_node.keys()
-    return Paces(former.base.mildest(wanted.base), {node: former.of(node).mildest(wanted.of(node)) for node in nodes})
+    nodes = previous.by_node.keys() | wanted.by_node.keys()
+    return Paces(
+        previous.base.mildest(wanted.base), {node: previous.of(node).mildest(wanted.of(node)) for node in nodes}
+    )
 
 
 def routed(own: Mapping[str, str], peer: Mapping[str, str]) -> dict[str, str]:

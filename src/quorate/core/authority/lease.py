@@ -296,16 +296,16 @@ class Lease:
         Other nodes take a new incarnation as proof that nothing of the previous one runs.
         """
         self.progress(now)
-        former = self.order.incarnation
-        if order.incarnation == "" and former != "":
+        previous = self.order.incarnation
+        if order.incarnation == "" and previous != "":
             return ()  # a daemon that does not know this node's incarnation yet cannot give orders about it
-        if order.incarnation != former and self.phase in MAY_RUN:
+        if order.incarnation != previous and self.phase in MAY_RUN:
             self._next_order = order
             return self._end("the daemon asks for a new incarnation", now)
         # The sentinel learned a newer epoch from a coordinator's heartbeat, and the daemon does not know it yet.
         if order.epoch < self.order.epoch:
             order = self._as_of_epoch(order, self.order.epoch, self.order.coordinator, self.order.acknowledge)
-        if order.incarnation != former:
+        if order.incarnation != previous:
             self.lease_until = 0.0
             self._store_role_until = 0.0
             self._began_at = now

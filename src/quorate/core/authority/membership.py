@@ -225,14 +225,14 @@ class Membership:
         They may still commit, so the nodes that they concern must stay unacknowledged across a restart of the daemon.
         Only the sentinel's first report names them. Pass it when it arrives: the first step may see a newer report.
         """
-        former = report.order
-        if former is None or self._adopted:
+        previous = report.order
+        if previous is None or self._adopted:
             return
         self._adopted = True
-        self.incarnation = former.incarnation
-        self._order = former
-        self._lease_change.in_use = former.lease_times or self._lease_change.in_use
-        for unsettled in (*report.unsettled, *former.unsettled):
+        self.incarnation = previous.incarnation
+        self._order = previous
+        self._lease_change.in_use = previous.lease_times or self._lease_change.in_use
+        for unsettled in (*report.unsettled, *previous.unsettled):
             if unsettled.kind == "admission":
                 self._duties.admissions.adopt(unsettled)
             elif unsettled.kind == "forming":
@@ -294,9 +294,9 @@ class Membership:
         self.incarnation = self._new_incarnation()
         self._lease_change = self._new_lease_change(self.timings.lease_times)
         context.incarnation, context.timings = self.incarnation, self.timings
-        former, self._duties = self._duties, self._new_duties(context.now)
-        self._duties.formation.unsettled = former.formation.unsettled
-        self._duties.handover = former.handover
+        previous, self._duties = self._duties, self._new_duties(context.now)
+        self._duties.formation.unsettled = previous.formation.unsettled
+        self._duties.handover = previous.handover
         self._duties.handover.resigned_epoch = 0
         self._incarnation_began_at = context.now
 

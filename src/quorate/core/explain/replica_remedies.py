@@ -6,7 +6,12 @@ A step that loses data is proposed only if waiting cannot help.
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.replica_answers import ReplicaAnswers, nodes_that_lost_data, present_facts, replica_answers
+from quorate.core.failover.replica_answers import (
+    ReplicaAnswers,
+    nodes_that_lost_data,
+    replica_answers,
+    replica_statuses,
+)
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.replicas import policy_of
 from quorate.core.reasons import node_name, node_title
@@ -74,7 +79,7 @@ def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaAns
     """Return how the group can continue with data loss; empty if enough healthy replicas will soon report."""
     coming = {
         node: fact.position
-        for node, fact in present_facts(view, found.spec.id).items()
+        for node, fact in replica_statuses(view, found.spec.id).items()
         if fact.is_intact(found.record.data) and not fact.problem
     }
     if not missing_answers(found.record, {**coming, **found.positions}):

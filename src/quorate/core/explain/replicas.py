@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import counting_replicas, missing_after, waiting_commits
-from quorate.core.failover.replica_answers import present_facts, replica_answers, replicated_resource
+from quorate.core.failover.replica_answers import replica_answers, replica_statuses, replicated_resource
 from quorate.core.placement.replicas import (
     has_replica,
     is_stalled,
@@ -65,7 +65,7 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
         return None
     now = known.record
     nodes = [node for node in sorted(view.nodes) if has_replica(view, spec, node)]
-    facts, stalls = present_facts(view, spec.id), dict(stalled_replicas(view, spec))
+    facts, stalls = replica_statuses(view, spec.id), dict(stalled_replicas(view, spec))
     lags = facts[now.owner].details.lags if now.owner in facts and primary_runs(view, spec) else {}
 
     def describe(node: int) -> DescribedReplica:
@@ -92,7 +92,7 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
 
 def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
     """Return each node whose replica of a resource has a lasting problem or is stalled, with the reason."""
-    facts, stalls = sorted(present_facts(view, spec.id).items()), dict(stalled_replicas(view, spec))
+    facts, stalls = sorted(replica_statuses(view, spec.id).items()), dict(stalled_replicas(view, spec))
     problems = ((node, fact.problem or stalls.get(node, "")) for node, fact in facts)
     return tuple((node, problem) for node, problem in problems if problem and has_replica(view, spec, node))
 
@@ -101,7 +101,7 @@ def backup_problems(view: ClusterView, group: str) -> dict[str, list[str]]:
     """Return each problem with the backups of a group, with the names of the nodes that have it."""
     spec, found = replicated_resource(view, group), dict[str, list[str]]()
     if spec is not None:
-        for node, fact in sorted(present_facts(view, spec.id).items()):
+        for node, fact in sorted(replica_statuses(view, spec.id).items()):
             if fact.details.backup_problem and has_replica(view, spec, node):
                 found.setdefault(fact.details.backup_problem, []).append(node_name(view, node))
     return found
@@ -114,14 +114,14 @@ def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
         return ()
     return tuple(
         (node, fact.problem or fact.details.stall)
-        for node, fact in sorted(present_facts(view, spec.id).items())
+        for node, fact in sorted(replica_statuses(view, spec.id).items())
         if node != assignment.record.owner and has_replica(view, spec, node) and is_stalled(view, spec, node)
     )
 
 
 def pending_changes(view: ClusterView, spec: ResourceSpec) -> dict[int, tuple[str, ...]]:
     """Return the changes that wait for a restart, for each node that has any."""
-    facts = sorted(present_facts(view, spec.id).items())
+    facts = sorted(replica_statuses(view, spec.id).items())
     return {
         node: fact.details.pending for node, fact in facts if fact.details.pending and has_replica(view, spec, node)
     }

@@ -68,16 +68,16 @@ def decide_batch(
 def _with_operation(view: ClusterView, decision: Decision) -> Decision:
     """Return the decision, tagged with the id of the request or failure that caused it."""
     made, known = decision.assignment, view.assignments.get(decision.assignment.group)
-    former = known.record if known is not None else None
-    if former is not None and former.phase in {"stop", "choose"} and former.operation:
-        operation = former.operation  # the second half of a move
+    previous = known.record if known is not None else None
+    if previous is not None and previous.phase in {"stop", "choose"} and previous.operation:
+        operation = previous.operation  # the second half of a move
     elif made.cause in {"moved", "cancelled"} and (move := view.intent(made.group).move) is not None:
         operation = move.id
-    elif former is not None and made.cause == "drained":
-        wanted = view.node_intent(former.owner)
-        operation = wanted.drain or (wanted.eviction.id if wanted.eviction is not None else f"stop-{former.owner}")
-    elif former is not None and made.cause == "node_lost":
-        operation = f"loss-{former.owner}-{former.incarnation}"
+    elif previous is not None and made.cause == "drained":
+        wanted = view.node_intent(previous.owner)
+        operation = wanted.drain or (wanted.eviction.id if wanted.eviction is not None else f"stop-{previous.owner}")
+    elif previous is not None and made.cause == "node_lost":
+        operation = f"loss-{previous.owner}-{previous.incarnation}"
     else:
         operation = f"{made.cause}-{made.group[:8]}-{made.number}"
     return replace(decision, assignment=replace(made, operation=operation))

@@ -40,11 +40,11 @@ def decide_copies(placement_state: PlacementState, group: GroupSpec, time: Decis
     If the group has just become a cloned group, or stopped being one, everything that runs in the old mode stops first.
     """
     view = placement_state.view
-    present = [view.assignments[own].record for own in view.running_as(group.id)]
+    assignments = [view.assignments[own].record for own in view.running_as(group.id)]
     if not group.has_copies or group.id in view.assignments:
         why = Reason(code="copies_changed")
-        return DecisionResult(tuple(filter(None, (_end(view, now, why, time) for now in present))), (why,))
-    return _Copies(placement_state, group, present, time).result()
+        return DecisionResult(tuple(filter(None, (_end(view, now, why, time) for now in assignments))), (why,))
+    return _Copies(placement_state, group, assignments, time).result()
 
 
 def may_be_active(view: ClusterView, now: Assignment) -> bool:
@@ -71,10 +71,18 @@ def _end(
 class _Copies:
     """Decides about the instances of one cloned group, for one state of the cluster."""
 
-    def __init__(self, state: PlacementState, group: GroupSpec, present: list[Assignment], time: DecisionTime) -> None:
-        self._state, self._view, self._group, self._present, self._time = state, state.view, group, present, time
+    def __init__(
+        self, state: PlacementState, group: GroupSpec, assignments: list[Assignment], time: DecisionTime
+    ) -> None:
+        self._state, self._view, self._group, self._assignments, self._time = (
+            state,
+            state.view,
+            group,
+            assignments,
+            time,
+        )
         self._intent = state.view.intent(group.id)
-        self._free = group.copies - sum(may_be_active(state.view, now) for now in present)
+        self._free = group.copies - sum(may_be_active(state.view, now) for now in assignments)
         self._made: dict[int, Decision] = {}
         self._waits: list[Reason] = []
         self._checks_s: list[float] = []
@@ -86,7 +94,7 @@ class _Copies:
         pause = (in_maintenance(view, self._group.id, 0, wall_s) or self._cold_start()) if is_wanted else None
         spare = self._spare_nodes() if is_wanted and pause is None else []
         running = []
-        for now in self._present:
+        for now in self._assignments:
             if now.phase != "run" or not view.owner_is_up(now):
                 if not self._remembers_failure(now, is_needed=self._free > 0 and not spare):
                     self._end(now, Reason(code="not_wanted"))
@@ -94,7 +102,7 @@ class _Copies:
                 self._end(now, Reason(code="not_wanted"))
             elif not self._leaves(now) and in_maintenance(view, now.group, now.owner, wall_s) is None:
                 running.append(now)
-        is_stopping = any(now.phase == "hold" and may_be_active(view, now) for now in self._present)
+        is_stopping = any(now.phase == "hold" and may_be_active(view, now) for now in self._assignments)
         if self._free > 0:
             self._begin(spare)
         elif not is_stopping and not any(not one.removes for one in self._made.values()):
@@ -112,14 +120,14 @@ class _Copies:
     def _cold_start(self) -> Reason | None:
         """Return the cold-start setting that keeps the group offline until a user starts it, or None."""
         view, formed, intent = self._view, self._view.formed, self._view.intents[self._group.id]
-        if formed is None or intent.revision > formed.revision or any(map(view.owner_is_up, self._present)):
+        if formed is None or intent.revision > formed.revision or any(map(view.owner_is_up, self._assignments)):
             return None
         return stays_offline(self._state, self._group, cold=not formed.record.machine_kept_running)
 
     def _spare_nodes(self) -> list[Candidate]:
         """Return the nodes without an instance that could run one, best first."""
         view = self._view
-        taken = {now.owner for now in self._present if view.owner_is_up(now)} | set(self._intent.stopped_on)
+        taken = {now.owner for now in self._assignments if view.owner_is_up(now)} | set(self._intent.stopped_on)
         if taken.issuperset(self._state.able):
             return []
         found = place(self._state, self._group, "place", without=frozenset(taken))
@@ -196,7 +204,7 @@ class _Copies:
             for now in order[: min(-self._free, max(0, len(running) - self._group.copies))]:
                 self._end(now, Reason(code="copy_surplus", detail=str(self._group.copies)))
             return
-        tried = sum(now.cause == "resource_failed" for now in self._present)
+        tried = sum(now.cause == "resource_failed" for now in self._assignments)
         for now in running if spare else ():
             if health_of(view, now.group) == "failed" and tried < failover_limit(view, self._group):
                 fact = view.fact(now)

@@ -11,7 +11,7 @@ from typing import Final
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
-from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
 from quorate.core.missing_types import missing_type
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.replicas import policy_of, possible_nodes
@@ -25,7 +25,7 @@ CREATING: Final = "its data are being prepared"
 
 def first_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Reason | None:
     """Return why a resource must not be initialized on this node, from existing or new data; None if it may."""
-    facts, nodes = present_facts(view, spec.id), possible_nodes(view, spec)
+    facts, nodes = replica_statuses(view, spec.id), possible_nodes(view, spec)
     found = [one for one in nodes if one in facts and facts[one].has_data]
     # A node that cannot use the type never reports, and never replaces its data.
     silent = [one for one in nodes if one not in facts and missing_type(view, one, (spec.type,)) is None]
@@ -50,7 +50,7 @@ def creates_first_data(view: ClusterView, spec: ResourceSpec) -> bool:
     known = view.assignments.get(spec.group)
     if not spec.is_replicated or spec.id in view.replication or known is None or known.record.phase != "run":
         return False
-    now, facts = known.record, present_facts(view, spec.id)
+    now, facts = known.record, replica_statuses(view, spec.id)
     if not should_be_online(spec, view.intent(spec.group)) or not view.owner_is_up(now):
         return False
     if missing_type(view, now.owner, (spec.type,)) is not None or any(fact.problem for fact in facts.values()):
@@ -64,7 +64,7 @@ def first_data_fail(view: ClusterView, now: Assignment) -> bool:
     spec = replicated_resource(view, now.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(now.group)):
         return False
-    fact, intent = present_facts(view, spec.id).get(now.owner), view.intents.get(now.group)
+    fact, intent = replica_statuses(view, spec.id).get(now.owner), view.intents.get(now.group)
     if fact is None or not fact.problem or first_data_obstacle(view, spec, now.owner) is not None:
         return False
     changed = max(view.resources[spec.id].revision, intent.revision if intent is not None else 0)

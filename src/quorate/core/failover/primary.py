@@ -27,9 +27,9 @@ from quorate.core.failover.replica_answers import (
     awaits_members,
     late_answers_until_s,
     missing_reasons,
-    present_facts,
     primary_data_lost,
     replica_answers,
+    replica_statuses,
     replicated_resource,
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
@@ -99,7 +99,7 @@ def leave_never_primary(
     spec = replicated_resource(view, group.id)
     if spec is None or now.owner not in policy_of(view, spec).never_primary or group.locked_from_moving:
         return None
-    own = present_facts(view, spec.id).get(now.owner)
+    own = replica_statuses(view, spec.id).get(now.owner)
     if spec.id not in view.replication and (own is None or own.has_data):
         return None  # the other nodes may have to copy its data first
     best, _ = choose(placement_state, group, "move", owner=now.owner, without=frozenset({now.owner}))

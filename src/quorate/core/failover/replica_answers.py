@@ -50,7 +50,7 @@ def replica_answers(view: ClusterView, now: Assignment) -> ReplicaAnswers | None
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None:
         return None
-    positions = answers(present_facts(view, spec.id), known.record, now.number)
+    positions = answers(replica_statuses(view, spec.id), known.record, now.number)
     missing = missing_answers(known.record, positions)
     if not positions and not missing:
         missing = (MissingAnswers(primary=now.owner, nodes=(), needed=0),)
@@ -85,7 +85,7 @@ def awaits_members(view: ClusterView, found: ReplicaAnswers, cause: str) -> bool
     members |= {one.primary for one in found.record.durability[-1:] if cause in {"moved", "drained", "failback"}}
     return any(
         node in members and node not in found.positions and fact.is_intact(found.record.data)
-        for node, fact in present_facts(view, found.spec.id).items()
+        for node, fact in replica_statuses(view, found.spec.id).items()
     )
 
 
@@ -101,7 +101,7 @@ def nodes_that_lost_data(view: ClusterView, spec: ResourceSpec) -> tuple[int, ..
     known = view.replication.get(spec.id)
     return tuple(
         node
-        for node, fact in sorted(present_facts(view, spec.id).items())
+        for node, fact in sorted(replica_statuses(view, spec.id).items())
         if known is not None and known.record.relies_on(node) and not fact.is_intact(known.record.data)
     )
 
@@ -114,7 +114,7 @@ def primary_data_lost(view: ClusterView, now: Assignment) -> Reason | None:
     return Reason(code="replica_data_lost", node=now.owner, subject=spec.name)
 
 
-def present_facts(view: ClusterView, resource: str) -> dict[int, ReplicaFact]:
+def replica_statuses(view: ClusterView, resource: str) -> dict[int, ReplicaFact]:
     """Return the replica statuses of all nodes that are up, each from its current incarnation."""
     up = view.authority.up()
     return {

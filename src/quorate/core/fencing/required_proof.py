@@ -104,8 +104,8 @@ def groups_that_need_proof(view: ClusterView, node: int) -> tuple[str, ...]:
     These are the groups that wait for the proof, and those with a previous primary on this node. If replicas are
     missing, data loss cannot be accepted without the proof.
     """
-    former = {group for group in view.groups if any(one.node == node for one in missing_proofs_for_loss(view, group))}
-    return tuple(sorted(former.union(groups_waiting_for_proof(view, node))))
+    previous = {group for group in view.groups if any(one.node == node for one in missing_proofs_for_loss(view, group))}
+    return tuple(sorted(previous.union(groups_waiting_for_proof(view, node))))
 
 
 def groups_waiting_for_proof(view: ClusterView, node: int) -> tuple[str, ...]:

@@ -149,8 +149,8 @@ def attempt_transaction(
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that adds a fence attempt to the node's history."""
     key, known = keys.fencing(node), view.fence_histories.get(node)
-    former = known.record.attempts if known is not None else ()
-    made = FenceHistory(attempts=(*former, attempt)[-ATTEMPTS_KEPT:])
+    previous = known.record.attempts if known is not None else ()
+    made = FenceHistory(attempts=(*previous, attempt)[-ATTEMPTS_KEPT:])
     before: Guard = guard(key, known)
     return (before, *view.authority.listing(node)), (Put(key, encode(made)),)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import missing_after
 from quorate.core.failover.decision import NewPrimary
-from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
 from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, lag_of, report_of_primary
 from quorate.core.replication.choice import missing_answers
 from quorate.model import keys
@@ -29,7 +29,7 @@ def predicted_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str,
     record, primary = known.record, report_of_primary(view, spec)
     intact = {
         node: fact
-        for node, fact in present_facts(view, spec.id).items()
+        for node, fact in replica_statuses(view, spec.id).items()
         if fact.is_intact(record.data) and has_replica(view, spec, node)
     }
     followers = primary.followers if primary is not None and view.owner_is_up(now) else ()
@@ -51,7 +51,7 @@ def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> 
 def delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
     """Yield what clients would wait for, before and after this choice is written."""
     spec, record = view.resources[chosen.resource].record, view.replication[chosen.resource].record
-    facts = present_facts(view, spec.id)
+    facts = replica_statuses(view, spec.id)
     quick = {node: () for node, fact in facts.items() if fact.counts and not is_far_behind(view, spec, node)}
     for node in sorted({node for one in missing_answers(record, quick) for node in one.nodes} & facts.keys()):
         lag = lag_of(view, spec, node)

@@ -92,17 +92,17 @@ class UsualCourse(LocalValue):
     """Groups that should be online now, but are not."""
 
 
-def usual_course(present: ClusterView, decision_time: DecisionTime) -> UsualCourse:
+def usual_course(current_view: ClusterView, decision_time: DecisionTime) -> UsualCourse:
     """Return what would happen without any change, to tell it apart from the effects of a change."""
-    steps = _Run(present.copy_with_writes(()), decision_time).forward(leads=True).steps
+    steps = _Run(current_view.copy_with_writes(()), decision_time).forward(leads=True).steps
     return UsualCourse(
         frozenset((step.group, step.what, step.source, step.target) for step in steps),
-        frozenset(group for group in present.groups if _is_incomplete(present, group)),
+        frozenset(group for group in current_view.groups if _is_incomplete(current_view, group)),
     )
 
 
 def predict(
-    present: ClusterView,
+    current_view: ClusterView,
     changed_copy: ClusterView,
     decision_time: DecisionTime,
     *,
@@ -110,15 +110,15 @@ def predict(
     leases_end: bool = False,
     usual: UsualCourse | None = None,
 ) -> Prediction:
-    """Predict the effects of a change. `changed_copy` is a copy of `present` that contains the change.
+    """Predict the effects of a change. `changed_copy` is a copy of `current_view` that contains the change.
 
     This function modifies `changed_copy`. If `leads` is False, there is no coordinator, and only the owners act. If
     `leases_end` is True, no node can renew its lease, so every owner stops its groups. `usual` is the result of
     `usual_course`, if the caller already has it.
     """
-    usual = usual_course(present, decision_time) if usual is None else usual
+    usual = usual_course(current_view, decision_time) if usual is None else usual
     found = _Run(changed_copy, decision_time).forward(leads=leads, leases_end=leases_end)
-    placement_state = PlacementState(present, decision_time.wall_s)
+    placement_state = PlacementState(current_view, decision_time.wall_s)
     return Prediction(
         tuple(
             replace(step, anyway=(step.group, step.what, step.source, step.target) in usual.steps)
@@ -288,13 +288,13 @@ class _Run:
     def _add_decision_step(self, decision: Decision) -> None:
         made = decision.assignment
         known = self.view.assignments.get(made.group)
-        former = known.record if known is not None else None
+        previous = known.record if known is not None else None
         if decision.removes or made.cause == "copy_ended":
             return  # the step of the owner shows the stop
-        if former is None:
+        if previous is None:
             self._add_step(made, "hold" if made.phase == "hold" else "place", 0, made.owner)
-        elif former.number == made.number:
-            new = made.reasons[len(former.reasons) :]
+        elif previous.number == made.number:
+            new = made.reasons[len(previous.reasons) :]
             if new:
                 self.steps.append(ForecastStep(made.group, "stay", made.owner, made.owner, made.cause, new))
         elif made.phase == "choose":
@@ -302,11 +302,11 @@ class _Run:
         elif made.phase == "stop":
             self._add_step(made, "move", made.owner, made.to)
         elif made.phase == "hold":
-            self._add_step(made, "hold", former.owner, made.owner)
-        elif former.to == made.owner and (former.phase == "stop" or self._has_stopped_for(former)):
+            self._add_step(made, "hold", previous.owner, made.owner)
+        elif previous.to == made.owner and (previous.phase == "stop" or self._has_stopped_for(previous)):
             return  # the first assignment of this move was reported already
         else:
-            self._add_step(made, "stay" if former.owner == made.owner else "move", former.owner, made.owner)
+            self._add_step(made, "stay" if previous.owner == made.owner else "move", previous.owner, made.owner)
 
     def _add_delays(self, decision: Decision) -> None:
         """Add the delays of a choice of a primary to the step that has led to it."""

@@ -288,8 +288,8 @@ class GroupRun:
         unknown: frozenset[str],
     ) -> None:
         """Apply a new assignment, requests to clear the counts, and new or deleted resources."""
-        former, self._incarnation = self._incarnation, assignment.incarnation
-        for run in self.resources.values() if former not in {"", assignment.incarnation} else ():
+        previous, self._incarnation = self._incarnation, assignment.incarnation
+        for run in self.resources.values() if previous not in {"", assignment.incarnation} else ():
             if run.state == "online":  # it died with the previous incarnation, but its host has not said so yet
                 run.state = "stopping"
         must_clear_counts = intent.clear_failures != self._cleared

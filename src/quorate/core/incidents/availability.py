@@ -84,14 +84,14 @@ def changed_records(
     made: dict[str, GroupAvailability | None] = {group: None for group in known if group not in view.stored_groups}
     made |= {group: GroupAvailability(first_s=wall_s) for group in view.stored_groups if group not in known}
 
-    def present(group: str) -> GroupAvailability:
+    def current(group: str) -> GroupAvailability:
         return made.get(group) or known[group]
 
     for one in recorder.ended:
-        if one.group in view.stored_groups and _is_new(one, present(one.group)):
-            made[one.group] = with_interruption(present(one.group), one.interruption, one.until_s, month_of)
+        if one.group in view.stored_groups and _is_new(one, current(one.group)):
+            made[one.group] = with_interruption(current(one.group), one.interruption, one.until_s, month_of)
     for group in view.stored_groups:
-        record, now = present(group), recorder.open.get(group)
+        record, now = current(group), recorder.open.get(group)
         if now is None and record.open is not None:  # it ended while no node was watching
             until_s = online_since_s(view, group) or wall_s
             made[group] = with_interruption(record, record.open, until_s, month_of)

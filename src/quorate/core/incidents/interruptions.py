@@ -141,9 +141,9 @@ class InterruptionRecorder:
         if known is None:
             return cause, 0
         now = known.record.owner, known.record.incarnation
-        former, self._owners[group] = self._owners.get(group, now), now
-        if cause == "other" and known.record.cause == "node_lost" and former != now:
-            return "node_failure", former[0]
+        previous, self._owners[group] = self._owners.get(group, now), now
+        if cause == "other" and known.record.cause == "node_lost" and previous != now:
+            return "node_failure", previous[0]
         return cause, now[0]
 
     def _after_request(

@@ -179,7 +179,7 @@ class OpenIncident:
         detect_ms = round(1000 * (self.detected_s - self.began_s))
         stayed = {node for node, one in self.resumed.items() if not one.is_new_incarnation}  # nobody needed a proof
         each = [
-            (one, one.durations(detect_ms, self.resumed_s if one.former in stayed else self.detected_s))
+            (one, one.durations(detect_ms, self.resumed_s if one.previous in stayed else self.detected_s))
             for one in affected_groups
         ]
         durations = [one for _, one in each]

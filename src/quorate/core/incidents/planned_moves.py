@@ -184,7 +184,7 @@ def _moved_group(group: AffectedGroup, now_s: float) -> MovedGroup:
     return MovedGroup(
         id=group.group,
         name=group.name,
-        former=group.former,
+        former=group.previous,
         owner=group.owner,
         outcome=group.outcome,
         why=group.why,
@@ -203,13 +203,13 @@ def moves_sentence(view: ClusterView, moves: PlannedMoves) -> str:
 
 
 def _online_groups(view: ClusterView, groups: list[MovedGroup], more: int) -> str:
-    former, owners = (
+    previous, owners = (
         ", ".join(node_name(view, node) for node in sorted(nodes))
         for nodes in ({group.former for group in groups}, {group.owner for group in groups})
     )
     longest = seconds(max(group.duration_ms for group in groups))
     if len(groups) + more > 1:
-        return f"{len(groups) + more} groups moved from {former} to {owners}, each within {longest}"
-    if former == owners:
+        return f"{len(groups) + more} groups moved from {previous} to {owners}, each within {longest}"
+    if previous == owners:
         return f"group {groups[0].name} is online on {owners} again after {longest}"
-    return f"group {groups[0].name} moved from {former} to {owners} in {longest}"
+    return f"group {groups[0].name} moved from {previous} to {owners} in {longest}"

@@ -137,8 +137,8 @@ class IncidentRecorder:
         known = view.authority.coordinator
         if known is None or known.record.node == self._coordinator:
             return
-        former, self._coordinator = self._coordinator, known.record.node
-        for incident in self._open.values() if former else ():
+        previous, self._coordinator = self._coordinator, known.record.node
+        for incident in self._open.values() if previous else ():
             incident.timeline.add(now_s, node_name(view, self._coordinator), "coordinating")
 
     # ---------------------------------------------------------------- nodes

@@ -23,7 +23,7 @@ class AffectedGroup(MutableState):
 
     group: str
     name: str
-    former: int
+    previous: int
     owner: int
     movable_since_s: float | None
     """Since when the coordinator may decide about the group, because its owner's loss is proved or its owner gave it
@@ -87,7 +87,7 @@ class AffectedGroup(MutableState):
             pass  # the group is not settled, because no owner runs it yet
         elif fact.gives_up is not None:
             event_codes += ["failed_again"] if self.gave_up_s is None else []
-            if self.gave_up_s is None and self.owner not in (self.former, *self.failed_on):
+            if self.gave_up_s is None and self.owner not in (self.previous, *self.failed_on):
                 self.failed_on += (self.owner,)
             self.gave_up_s = now_s if self.gave_up_s is None else self.gave_up_s
             if now_s >= self.gave_up_s + STAYS_S:
@@ -119,7 +119,7 @@ class AffectedGroup(MutableState):
         return IncidentGroup(
             id=self.group,
             name=self.name,
-            former=self.former,
+            former=self.previous,
             owner=self.owner,
             outcome=self.outcome,
             why=self.why,

@@ -71,8 +71,8 @@ def reportable(view: ClusterView, adapters: Iterable[AdapterFact]) -> tuple[Adap
 
 def is_other_machine(before: Iterable[AdapterFact], now: Iterable[AdapterFact]) -> bool:
     """Return True if a node has none of its previous MAC addresses, so that another machine runs as the node."""
-    former, present = ({card.hardware_address for card in cards} - {""} for cards in (before, now))
-    return bool(former and present) and not former & present
+    previous, current = ({card.hardware_address for card in cards} - {""} for cards in (before, now))
+    return bool(previous and current) and not previous & current
 
 
 def _address(text: str) -> str:

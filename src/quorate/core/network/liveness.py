@@ -63,7 +63,7 @@ class PeerMonitor:
             self._latest_heartbeats[heartbeat.sender] = _PeerHeartbeat(
                 heartbeat, now, session, {network: (now, heartbeat.serial)}
             )
-            self._forget_former(heartbeat.sender)
+            self._forget_previous(heartbeat.sender)
             return True
         peer_heartbeat.by_network[network] = (now, heartbeat.serial)
         was_silent = peer_heartbeat.silent_s(now) >= self._limit_s(heartbeat.sender)
@@ -73,7 +73,7 @@ class PeerMonitor:
         old, peer_heartbeat.heartbeat = peer_heartbeat.heartbeat, heartbeat
         return was_silent or _NEWS(old) != _NEWS(heartbeat)
 
-    def _forget_former(self, sender: Peer) -> None:
+    def _forget_previous(self, sender: Peer) -> None:
         """Keep only the two latest incarnations of a node."""
         incarnations = [peer for peer in self._latest_heartbeats if peer.node == sender.node]
         for peer in incarnations[:-2]:

@@ -78,6 +78,6 @@ class RestingPeers:
 
     def notice(self, working: AbstractSet[object]) -> None:
         """End all rests if something has stopped working, because one fault often affects several paths."""
-        former, self._working = self._working, working
-        if not former <= working:
+        previous, self._working = self._working, working
+        if not previous <= working:
             self._resting = {node: (peer, 0.0) for node, (peer, _) in self._resting.items()}

@@ -35,25 +35,25 @@ class RouteChoice:
         `networks` are the networks of the peer. `working` are the networks that deliver the peer's heartbeats.
         `whole` are the working networks that carry large packets, too.
         """
-        present = self.chosen.get(node)
-        if present not in networks:
-            present = None  # the current network is no longer used, because its role or name was changed
+        current = self.chosen.get(node)
+        if current not in networks:
+            current = None  # the current network is no longer used, because its role or name was changed
         usable = [network for network in whole or working if network in networks]
-        if present is not None and not usable:
+        if current is not None and not usable:
             return ()
         ranked = sorted(usable, key=lambda network: (self.metrics.get(network, 0), network))
-        if present in usable and not self._is_better(node, ranked[0], present, now):
+        if current in usable and not self._is_better(node, ranked[0], current, now):
             return ()
-        return tuple(dict.fromkeys(network for network in (*ranked, *networks) if network != present))
+        return tuple(dict.fromkeys(network for network in (*ranked, *networks) if network != current))
 
     def moved(self, node: int, network: str) -> None:
         """Record that the route to the peer `node` goes over `network` now."""
         self.chosen[node] = network
         self._better_since.pop(node, None)
 
-    def _is_better(self, node: int, best: str, present: str | None, now: float) -> bool:
+    def _is_better(self, node: int, best: str, current: str | None, now: float) -> bool:
         """Return True if `best` has been better than the current network for some time."""
-        if best == present:
+        if best == current:
             self._better_since.pop(node, None)
             return False
         network, since = self._better_since.get(node, ("", 0.0))

@@ -214,16 +214,16 @@ class PeerSessions:
         limit_s: float,
     ) -> Receipt:
         """Decide what a heartbeat proves that comes from a session other than the peer's current one."""
-        present = peer.sessions.get(peer.current)
-        present_is_alive = present is not None and now - present.proved_at <= self._required_silence_s(
+        current = peer.sessions.get(peer.current)
+        current_is_alive = current is not None and now - current.proved_at <= self._required_silence_s(
             peer, envelope, now, limit_s
         )
         refused = (
-            present_is_alive and present is not None and sender_identity.boot_id != present.sender_identity.boot_id
+            current_is_alive and current is not None and sender_identity.boot_id != current.sender_identity.boot_id
         )
         proved = envelope.to_session == self.own and _is_echo(envelope, now)
         proved = fresh = proved and now - envelope.echo_sent_at <= limit_s
-        if proved and present is not None and envelope.echo_sent_at <= present.echoed:
+        if proved and current is not None and envelope.echo_sent_at <= current.echoed:
             # The datagram was on its way when the next session proved itself, or both sessions echo the same heartbeat.
             # So the datagram does not prove that its session is the newer one.
             if not refused:
@@ -245,18 +245,18 @@ class PeerSessions:
         self._proved(session, envelope, sender_identity, now)
         session.received[network] = (sent_at, now)
         session.counters[network] = envelope.counter
-        if present is not None and present_is_alive:
+        if current is not None and current_is_alive:
             # A machine that reboots within the suspicion time seems to be alive beside its previous boot, for at most
             # that time.
             lasts = now - session.first_proved_at > limit_s
             twice = session.replaced or (refused and (lasts or _is_claimed_twice(peer, now)))
             if twice:
                 peer.claimed_at = now
-            if (twice or refused) and not self._prefers(node, session, present):
+            if (twice or refused) and not self._prefers(node, session, current):
                 session.refused = True
                 return Receipt(proves_peer_alive=False, answer=envelope.reply == 0, refused=True)
-        if present is not None:
-            present.replaced = True
+        if current is not None:
+            current.replaced = True
         session.refused = False
         peer.current = envelope.session
         peer.sessions = {
@@ -282,15 +282,15 @@ class PeerSessions:
         waits = session is not None and session.refused and _is_claimed_twice(peer, now)
         return max(limit_s, CLAIM_KEPT_S) if waits else limit_s
 
-    def _prefers(self, node: int, other: _Session, present: _Session) -> bool:
-        """Return True if `other` must replace the `present` session while both are alive.
+    def _prefers(self, node: int, other: _Session, current: _Session) -> bool:
+        """Return True if `other` must replace the `current` session while both are alive.
 
         The session whose incarnation is in the store wins.
         """
         recorded = self.recorded.get(node)
         return (
             recorded is not None
-            and other.sender_identity.incarnation == recorded != present.sender_identity.incarnation
+            and other.sender_identity.incarnation == recorded != current.sender_identity.incarnation
         )
 
 

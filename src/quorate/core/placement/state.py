@@ -149,10 +149,10 @@ class PlacementState:
         """Count the group, or its instance, as it will be after the assignment `made` has taken effect."""
         view = self.view
         if "owned" in self.__dict__:
-            former = view.assignments.get(made.group)
+            previous = view.assignments.get(made.group)
             self.owned[made.owner] += 1
-            if former is not None:
-                self.owned[former.record.owner] -= 1
+            if previous is not None:
+                self.owned[previous.record.owner] -= 1
         self.occupancy.put(made.group, share_of(group, view.intent(group.id), made, None))
         if made.is_moving:
             self._leaving[made.owner] += 1

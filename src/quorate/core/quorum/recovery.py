@@ -49,13 +49,13 @@ def way_to_force(
     `log` is that of this node's etcd member, and `is_blocked` is True if this member cannot start. `has_data` is False
     if this node has no data directory with which quorum could be forced.
     """
-    present = {one.peer.node: one for one in heard if not one.silent}
-    absent = frozenset(nodes) - {node, *present}
-    if any(one.log_led or one.acting for one in present.values()) or voters <= {QUORUM_VOTER}:
+    reachable = {one.peer.node: one for one in heard if not one.silent}
+    absent = frozenset(nodes) - {node, *reachable}
+    if any(one.log_led or one.acting for one in reachable.values()) or voters <= {QUORUM_VOTER}:
         return None
     if not is_blocked and (not absent or voters == {node}):
         return None
-    logs = {node: log} | {other: one.log for other, one in present.items()}
+    logs = {node: log} | {other: one.log for other, one in reachable.items()}
     entries = {other: found.last_entry for other, found in sorted(logs.items()) if found is not None}
     if not entries and not has_data:
         return None

@@ -244,8 +244,8 @@ def _force_step(vote_state: VoteState) -> VoteStep | None:
     lost = vote_state.forced_without
     if lost is None or not (vote_state.forced_by_voter or lost - {QUORUM_VOTER} <= _up(vote_state)):
         return None
-    former = lost | _voters(vote_state)
-    return ForgetForcedQuorum() if has_majority(former, _voters(vote_state) & _up(vote_state)) else None
+    previous = lost | _voters(vote_state)
+    return ForgetForcedQuorum() if has_majority(previous, _voters(vote_state) & _up(vote_state)) else None
 
 
 # ---------------------------------------------------------------- the quorum resource

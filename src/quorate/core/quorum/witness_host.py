@@ -31,11 +31,11 @@ class RunMember(LocalValue):
 class CreateMember(LocalValue):
     """Decision: create the data of a new member and run it.
 
-    The data of the `former` member are archived; `former` is 0 if there was no member.
+    The data of the `previous` member are archived; `previous` is 0 if there was no member.
     """
 
     id: int
-    former: int
+    previous: int
 
 
 class NoMember(LocalValue):
@@ -63,7 +63,7 @@ def witness_decision(listed: Iterable[ListedMember], kept: int, made: frozenset[
     seen = tuple(listed)
     fresh = [m.id for m in seen if m.learner and not m.started and m.id not in made]
     if fresh:
-        return CreateMember(fresh[0], former=kept)
+        return CreateMember(fresh[0], previous=kept)
     if kept:
         return RunMember(kept)
     return MemberDataLost(seen[0].id) if seen else NoMember()

@@ -41,14 +41,14 @@ def with_adoption(
     No replica has the data of this record, so none becomes primary before the chosen one has done its step.
     """
     number = 1 + max(map(adoption_of, (record.data, *(fact.data for fact in facts))))
-    former = record.data.removesuffix(identity("", adoption_of(record.data)))
+    previous = record.data.removesuffix(identity("", adoption_of(record.data)))
     return ReplicationRecord(
         data=identity("", number),
         durability=(DurabilityRecord(primary=wanted.node),),
         generation=record.generation,
         incomplete=tuple(sorted({*nodes} - {wanted.node})),
         adoption=wanted,
-        given_up=tuple(one for one in dict.fromkeys((former, *record.given_up)) if one)[:GIVEN_UP_KEPT],
+        given_up=tuple(one for one in dict.fromkeys((previous, *record.given_up)) if one)[:GIVEN_UP_KEPT],
     )
 
 

@@ -99,7 +99,7 @@ def with_new_primary(
     """
     latest = DurabilityRecord(primary=primary, setting=policy.setting(positions.keys() - {primary}))
     alone = DurabilityRecord(primary=primary)
-    former = tuple(one for one in (alone,) if one != latest) if after_loss else record.durability
+    previous = tuple(one for one in (alone,) if one != latest) if after_loss else record.durability
     # Adopted data can have a higher generation than the record.
     generation = 1 + max((record.generation, *(position[0] for position in positions.values() if position)))
-    return replace(record, durability=(*former, latest), generation=generation)
+    return replace(record, durability=(*previous, latest), generation=generation)

@@ -250,15 +250,15 @@ class ReplicaTrial:
 
     @contextlib.contextmanager
     def _loss_during_return(self) -> Iterator[None]:
-        former = self._owner()
-        self._lab.power_off(former)
-        self._scenario.until("another node has the group", lambda: self._owner() != former, READY_LIMIT_S)
-        present = self._owner()
-        self._lab.power_on(former, PROGRAM)
-        self._scenario.until("the previous primary is back", lambda: self._is_up(former), READY_LIMIT_S, eager=True)
+        previous = self._owner()
+        self._lab.power_off(previous)
+        self._scenario.until("another node has the group", lambda: self._owner() != previous, READY_LIMIT_S)
+        current = self._owner()
+        self._lab.power_on(previous, PROGRAM)
+        self._scenario.until("the previous primary is back", lambda: self._is_up(previous), READY_LIMIT_S, eager=True)
         time.sleep(self._choose.uniform(0.0, RETURN_S))
-        self._lab.power_off(present)
-        self._lab.power_on(present, PROGRAM)
+        self._lab.power_off(current)
+        self._lab.power_on(current, PROGRAM)
         yield
 
     @contextlib.contextmanager

@@ -64,8 +64,8 @@ class TrialCluster:
     def _answer_stored(self, method: str, request: ProgramRequest) -> ProgramAnswer:
         path = request.path.replace(KEYS, "values", 1) if request.sender == "type" else request.path
         place = (path, *(f"{name}={value}" for name, value in sorted(request.query.items())))
-        name, present = request.path.rpartition("/")[2], self._stored.get(place)
-        version = present.version if present is not None else "0"
+        name, current = request.path.rpartition("/")[2], self._stored.get(place)
+        version = current.version if current is not None else "0"
         if request.condition not in ("", version):
             return refusal(412, error("group_key_changed", key=name, version=version, expected=request.condition))
         if method == "PUT":
@@ -74,7 +74,7 @@ class TrialCluster:
         if method == "DELETE":
             self._stored.pop(place, None)
             return DONE
-        return present or refusal(404, error("group_key_unknown", key=name))
+        return current or refusal(404, error("group_key_unknown", key=name))
 
 
 def _one_node() -> ClusterView:

@@ -32,10 +32,10 @@ class LightRecord(Value, frozen=True, kw_only=True):
     claim: str
 
 
-def next_record(former: LightRecord | None, seen: int, *, cluster: str, holder: int, claim: str) -> LightRecord:
-    """Return the record that replaces `former`.
+def next_record(previous: LightRecord | None, seen: int, *, cluster: str, holder: int, claim: str) -> LightRecord:
+    """Return the record that replaces `previous`.
 
-    The new generation is higher than that of `former`, and higher than `seen`.
+    The new generation is higher than that of `previous`, and higher than `seen`.
     """
-    generation = max(former.generation if former is not None else 0, seen) + 1
+    generation = max(previous.generation if previous is not None else 0, seen) + 1
     return LightRecord(cluster=cluster, generation=generation, holder=holder, claim=claim)

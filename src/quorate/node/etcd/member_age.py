@@ -198,12 +198,12 @@ class MemberAge:
         """
         removals = self._removals
         try:
-            former = self._own is not None and not await self._is_listed(self._own.member)
+            previous = self._own is not None and not await self._is_listed(self._own.member)
             ahead = await self._is_ahead()
         except StoreError:
             return
         self._compared = True
-        if (ahead or former) and removals == self._removals:
+        if (ahead or previous) and removals == self._removals:
             await self._block_member(LogAhead(()) if ahead else OlderLog(()))
 
     def looked(self, member: int, last_entry: int, *, led: bool) -> None:

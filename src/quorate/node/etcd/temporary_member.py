@@ -40,14 +40,14 @@ async def settled_members(
     Cancel the call to give up. `ask` may raise PeerUnreachable while the member does not respond.
     """
     wanted = frozenset(needed)
-    former: tuple[Member, ...] | None = None
+    previous: tuple[Member, ...] | None = None
     while True:
         found: tuple[Member, ...] | None = None
         with contextlib.suppress(PeerUnreachable):
             found = await ask()
-        if found is not None and found == former and wanted <= {url for m in found for url in m.peerURLs}:
+        if found is not None and found == previous and wanted <= {url for m in found for url in m.peerURLs}:
             return found
-        former = found
+        previous = found
         await asyncio.sleep(pause_s)
 
 

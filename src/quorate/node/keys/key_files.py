@@ -132,12 +132,12 @@ def refuse(held: NodeKeys) -> NodeKeys:
     Only the API still accepts old certificates, because the store lists the public key of each user and node. Secrets
     encrypted with an old key remain readable.
     """
-    used, *former = certificates(held.node_authorities)
+    used, *previous = certificates(held.node_authorities)
     return replace(
         held,
         key_progress=KeyFact(number=held.key_progress.number, step="refuse"),
         node_authorities=used,
-        user_authorities=_merged_certificates(held.user_authorities, *former),
+        user_authorities=_merged_certificates(held.user_authorities, *previous),
         heartbeat_keys=_heartbeat_keys(held)[0],
         coming=None,
     )

@@ -39,15 +39,15 @@ class KeyActivation:
         if not trusted:
             return
         await self._context.etcd_client.use_tls(tls_context(self._context.file_paths.pki))
-        former = self._context.processes.get("etcd", 0)
+        previous = self._context.processes.get("etcd", 0)
         # etcd reads its trusted CAs only at startup. It is killed, because it can hang in a graceful shutdown. A killed
         # etcd loses no data.
         self._context.send_to_sentinel(channel.RestartProcess("etcd"))
-        if former:
-            await self._wait_for_member(former)
+        if previous:
+            await self._wait_for_member(previous)
         await self._restart_quorum_member(MEMBER_LIMIT_S)  # only now, so that two votes are never missing together
 
-    async def _wait_for_member(self, former: int) -> None:
+    async def _wait_for_member(self, previous: int) -> None:
         """Wait until the restarted etcd member follows a leader. No other voter may restart before that."""
         own_url = self._context.own_spec().client_url
         with contextlib.suppress(TimeoutError):
@@ -55,6 +55,6 @@ class KeyActivation:
                 while True:
                     with contextlib.suppress(EtcdError):
                         status = await self._context.etcd_client.status(own_url)
-                        if status.leader and self._context.processes.get("etcd", former) != former:
+                        if status.leader and self._context.processes.get("etcd", previous) != previous:
                             return
                     await asyncio.sleep(PAUSE_S)

@@ -83,13 +83,13 @@ class LightAccess:
         the outcome is then unknown, and `doubt` is True.
         """
         assert self._witness is not None
-        node, former, doubted = self._context.node, self.record, self.doubt
+        node, previous, doubted = self._context.node, self.record, self.doubt
         claim, cluster = f"{node}-{secrets.token_hex(8)}", self._context.identity.cluster_id
-        wanted = next_record(former, self.note_file.note.seen, cluster=cluster, holder=holder, claim=claim)
+        wanted = next_record(previous, self.note_file.note.seen, cluster=cluster, holder=holder, claim=claim)
         self.won_record, self.doubt = None, True
         if holder == node:
             await self.note_file.note_swap(alone=True)
-        done = await self._witness.swap(former, wanted)
+        done = await self._witness.swap(previous, wanted)
         log.info(
             "light witness",
             detail=f"write record {wanted.generation} for {_words(holder)}: {'done' if done else 'refused'}",

@@ -168,10 +168,10 @@ class QuorumStorageProcess:
         order = self._server.order
         if order is None:
             return
-        former = self._order
-        if former is not None and former.may_create != order.may_create:
+        previous = self._order
+        if previous is not None and previous.may_create != order.may_create:
             self._check_data_at = 0.0
-        same = former is not None and (former.kind, former.path, former.profile) == (
+        same = previous is not None and (previous.kind, previous.path, previous.profile) == (
             order.kind,
             order.path,
             order.profile,

@@ -19,7 +19,7 @@ from quorate.core.authority.messages import Order, Peer, SuspendLimits
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
 from quorate.node.sentinel.loop import HeardFrame, LoopState
-from quorate.node.sentinel.processes import FormerChild
+from quorate.node.sentinel.processes import ChildState
 from quorate.wire import heartbeat as frames
 from quorate.wire import sentinel_channel as channel
 
@@ -57,7 +57,7 @@ class HandOver:
     loop: LoopState
     messages: tuple[Settings, ...]
     """The daemon's last messages about the peers, their timings, and the groups."""
-    children: tuple[FormerChild, ...]
+    children: tuple[ChildState, ...]
     heartbeat_sockets: tuple[HeartbeatSocket, ...]
     service: int
     """The descriptor of the connection to the daemon, or -1."""
@@ -145,7 +145,7 @@ def read(path: Path, key: bytes) -> HandOver:
         return HandOver(
             loop=_loop(raw, key),
             messages=tuple(_messages(raw["messages"])),
-            children=tuple(FormerChild(**{**one, "argv": tuple(one["argv"])}) for one in raw["children"]),
+            children=tuple(ChildState(**{**one, "argv": tuple(one["argv"])}) for one in raw["children"]),
             heartbeat_sockets=tuple(HeartbeatSocket(**one) for one in raw["heartbeat_sockets"]),
             service=int(raw["service"]),
             hosts=tuple(map(int, raw["hosts"])),

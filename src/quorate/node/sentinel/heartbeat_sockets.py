@@ -173,9 +173,9 @@ class HeartbeatSockets:
             for recorded, bound in self._bound.items()
         )
 
-    def take_over(self, former: Iterable[HeartbeatSocket]) -> None:
+    def take_over(self, previous: Iterable[HeartbeatSocket]) -> None:
         """Adopt the sockets from before a re-exec. Call this before the first `learn`."""
-        for one in former:
+        for one in previous:
             self._use(
                 one.recorded, _BoundSocket(socket.socket(fileno=one.descriptor), one.device, one.size, one.address)
             )
@@ -191,9 +191,9 @@ class HeartbeatSockets:
         self._selector.register(bound.socket, selectors.EVENT_READ, self._read_all)
 
     def _close(self, address: str) -> None:
-        former_socket = self._bound.pop(address).socket
-        self._selector.unregister(former_socket)
-        former_socket.close()
+        previous_socket = self._bound.pop(address).socket
+        self._selector.unregister(previous_socket)
+        previous_socket.close()
 
     def _bind(self, network: str, recorded: str, address: str, device: str, size: int) -> None:
         family = family_of(address)

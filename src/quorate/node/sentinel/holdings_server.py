@@ -61,9 +61,9 @@ class HoldingsServer:
         self._ending_holdings: set[Holding] = set()
         """The handles that a dead resource host left behind and that are being terminated."""
 
-    def listen(self, path: Path, former: Iterable[int] = ()) -> None:
-        """Accept resource hosts on the Unix socket at `path`. `former` are the connections from before a re-exec."""
-        for descriptor in former:
+    def listen(self, path: Path, previous: Iterable[int] = ()) -> None:
+        """Accept resource hosts on the Unix socket at `path`. `previous` are the connections from before a re-exec."""
+        for descriptor in previous:
             self._accept(socket.socket(fileno=descriptor))
         listen(path, self._selector, self._accept)
 

@@ -99,7 +99,7 @@ class NextProgram:
         own, of_next = socket.socketpair()
         was_executed, executes = os.pipe()  # exec closes the write end, which tells the stand-in to start
         # Block signals until the new program can handle them. Their default action would kill the sentinel.
-        former = signal.pthread_sigmask(signal.SIG_BLOCK, ENDING_SIGNALS)
+        previous = signal.pthread_sigmask(signal.SIG_BLOCK, ENDING_SIGNALS)
         parent, why = os.getpid(), ""
         try:
             stand_in = os.fork()
@@ -118,7 +118,7 @@ class NextProgram:
         except OSError as problem:
             why = f"{wanted.python} cannot be executed: {problem}"
         os.write(executes, b"x")
-        signal.pthread_sigmask(signal.SIG_SETMASK, former)
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous)
         for descriptor in (was_executed, executes):
             os.close(descriptor)
         own.close()

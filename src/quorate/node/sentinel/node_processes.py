@@ -25,13 +25,13 @@ from quorate.node.hardening import log
 from quorate.node.sentinel.hang_detector import HangDetector
 from quorate.node.sentinel.holdings_server import HoldingsServer
 from quorate.node.sentinel.process_rights import ProcessRights
-from quorate.node.sentinel.processes import HANG_LIMIT_S, HOST_PREFIX, SERVICE, Child, Children, FormerChild
+from quorate.node.sentinel.processes import HANG_LIMIT_S, HOST_PREFIX, SERVICE, Child, Children, ChildState
 from quorate.node.sentinel.processor_groups import NotDivided, divide_group
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.proxy import Proxy
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.host_names import FORMER_PREFIX
+from quorate.wire.host_names import PREVIOUS_PREFIX
 
 SERVICE_PROGRAM: Final = python_module("quorate.node.service.service")
 FORMER_SERVICE: Final = "former-service"
@@ -156,9 +156,9 @@ class NodeProcesses:
             if child.handle >= 0:
                 self._selector.unregister(child.handle)
 
-    def take_over(self, former: Iterable[FormerChild], upgrade: str, now: float) -> None:
+    def take_over(self, previous: Iterable[ChildState], upgrade: str, now: float) -> None:
         """Adopt the processes from before a re-exec. `upgrade` is the ID of the upgrade."""
-        self.children.take_over(former, now)
+        self.children.take_over(previous, now)
         self.children.end(CONSOLE)  # the next browser starts the one of this release
         self._upgrade = upgrade
 
@@ -188,18 +188,18 @@ class NodeProcesses:
         directory = self._file_paths.hosts
         for child, pid in self.children.running().items():
             host = child.removeprefix(HOST_PREFIX)
-            if host == child or host.startswith(FORMER_PREFIX):
+            if host == child or host.startswith(PREVIOUS_PREFIX):
                 continue
-            names = (f"{FORMER_PREFIX}{number}" for number in itertools.count(1))
-            former = next(name for name in names if f"{HOST_PREFIX}{name}" not in self.children.table)
+            names = (f"{PREVIOUS_PREFIX}{number}" for number in itertools.count(1))
+            previous = next(name for name in names if f"{HOST_PREFIX}{name}" not in self.children.table)
             with contextlib.suppress(OSError):  # its start markers have its previous name
-                (directory / f"{former}.pid").write_text(str(pid))
+                (directory / f"{previous}.pid").write_text(str(pid))
             with contextlib.suppress(FileNotFoundError):  # the host is just starting, so it has no resource yet
-                (directory / f"{host}.sock").rename(directory / f"{former}.sock")
-                self.children.rename(child, f"{HOST_PREFIX}{former}", self._host_argv(former))
-                self._holdings_server.holdings.rename_host(host, former)
+                (directory / f"{host}.sock").rename(directory / f"{previous}.sock")
+                self.children.rename(child, f"{HOST_PREFIX}{previous}", self._host_argv(previous))
+                self._holdings_server.holdings.rename_host(host, previous)
                 # Otherwise the next host of this name would kill the cgroup named in this file, with the previous host.
-                (directory / f"{host}.group").rename(directory / f"{former}.group")
+                (directory / f"{host}.group").rename(directory / f"{previous}.group")
         self.run_host("shared", now)
 
     def host_of(self, process: int) -> str:

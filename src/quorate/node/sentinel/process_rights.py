@@ -95,7 +95,7 @@ class ProcessRights:
 
         Raises OSError if the kernel refuses. The process then sees the same files as before.
         """
-        former = os.open("/proc/self/ns/mnt", os.O_RDONLY | os.O_CLOEXEC)
+        previous = os.open("/proc/self/ns/mnt", os.O_RDONLY | os.O_CLOEXEC)
         kernel.unshare(kernel.CLONE_NEWNS)
         try:
             kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_SLAVE)
@@ -113,10 +113,10 @@ class ProcessRights:
             for path in (*needed, data, *linked):
                 path.stat()
         except OSError:
-            kernel.enter_namespace(former, kernel.CLONE_NEWNS)
+            kernel.enter_namespace(previous, kernel.CLONE_NEWNS)
             raise
         finally:
-            os.close(former)
+            os.close(previous)
 
 
 @contextlib.contextmanager

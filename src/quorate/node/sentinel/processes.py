@@ -19,7 +19,7 @@ from typing import Final
 
 from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import state_of
-from quorate.files.growing_logs import MAX_LOG_BYTES, former_log
+from quorate.files.growing_logs import MAX_LOG_BYTES, rotated_log
 from quorate.node.hardening import log
 from quorate.node.sentinel.processor_groups import NodeGroups, join_group
 from quorate.runtime.process_setup import (
@@ -83,7 +83,7 @@ class Child:
 
 
 @dataclass(frozen=True, slots=True)
-class FormerChild:
+class ChildState:
     """A child process as it is handed over in a re-exec. The fields are those of `Child`."""
 
     name: str
@@ -136,10 +136,10 @@ class Children:
         self.table[name] = Child(name, argv, essential, start_at=now)
         self.start_due(now)
 
-    def state(self) -> tuple[FormerChild, ...]:
+    def state(self) -> tuple[ChildState, ...]:
         """Return all processes that run or must run, for the hand-over in a re-exec."""
         return tuple(
-            FormerChild(
+            ChildState(
                 child.name,
                 child.pid,
                 child.started_at,
@@ -152,13 +152,13 @@ class Children:
             if child.pid or not (child.stopping or child.replaced)
         )
 
-    def take_over(self, former: Iterable[FormerChild], now: float) -> None:
+    def take_over(self, previous: Iterable[ChildState], now: float) -> None:
         """Adopt the children from before a re-exec, and schedule the start of those that are missing.
 
         A child that has exited meanwhile is still a zombie, so it can be adopted too. Raises OSError if a process
         cannot be monitored.
         """
-        for one in former:
+        for one in previous:
             child = self.table[one.name] = Child(
                 one.name, one.argv, one.essential, stopping=one.stopping, replaced=one.replaced
             )
@@ -245,7 +245,7 @@ class Children:
         try:
             self._log.mkdir(parents=True, exist_ok=True)
             if path.exists() and path.stat().st_size > MAX_LOG_BYTES:
-                path.replace(former_log(path))
+                path.replace(rotated_log(path))
         except OSError as problem:
             log(f"{path}: {problem}")
         parent = os.getpid()

@@ -78,18 +78,18 @@ class Sentinel:
     """
 
     def __init__(
-        self, file_paths: FilePaths, options: dict[str, object], lock: int, former: HandOver | None = None
+        self, file_paths: FilePaths, options: dict[str, object], lock: int, previous: HandOver | None = None
     ) -> None:
-        """Set up all parts. `former` is the state from before a re-exec, and `lock` the lock file's descriptor.
+        """Set up all parts. `previous` is the state from before a re-exec, and `lock` the lock file's descriptor.
 
-        Without `former`, first terminate everything that a previous sentinel has left.
+        Without `previous`, first terminate everything that a previous sentinel has left.
         """
         self.file_paths = file_paths
         self.done = False
         self.exit_status = 0
         self._options = options
         self._lock = lock
-        self._former = former
+        self._previous = previous
         known = KnownCluster.read(file_paths)
         self.node = known.node
         file_paths.hosts.mkdir(parents=True, exist_ok=True)
@@ -111,12 +111,12 @@ class Sentinel:
             boot_time_s,
         )
         self._lease_page = LeaseWriter(file_paths.lease_page)
-        if former is None:
+        if previous is None:
             session, ended = int.from_bytes(os.urandom(7)) + 1, self._holdings_server.wait_for_leftovers()
             self._watchdog.take_over()
             self._lease_page.write(0, 0.0)
         else:
-            session, ended = former.loop.session, former.loop.lease.ended
+            session, ended = previous.loop.session, previous.loop.lease.ended
         self._address_guard = SentinelAddressGuard(
             self._holdings_server.holdings, wanted=bool(options.get("address_guard", True))
         )
@@ -140,7 +140,7 @@ class Sentinel:
             self._selector,
             lambda network, frame: self.loop.receive(network, frame, boot_time_s()),
         )
-        self._network.take_over(former.heartbeat_sockets if former else ())
+        self._network.take_over(previous.heartbeat_sockets if previous else ())
         self._path_reporter = PathReporter(self.loop.exchange)
         self._address_announcer = AddressAnnouncer(self.loop.exchange)
         self._fabric_addresses = known.fabric_addresses
@@ -155,7 +155,7 @@ class Sentinel:
             self._selector,
             self._handle_message,
             self._service_connected,
-            former.service if former else -1,
+            previous.service if previous else -1,
         )
         self._processes = NodeProcesses(
             file_paths,
@@ -198,8 +198,8 @@ class Sentinel:
 
     def start(self) -> None:
         """Open the sockets, and start the shared resource host and the daemon."""
-        former = self._former
-        self._holdings_server.listen(self.file_paths.holdings_socket, former.hosts if former else ())
+        previous = self._previous
+        self._holdings_server.listen(self.file_paths.holdings_socket, previous.hosts if previous else ())
         reader, writer = socket.socketpair()
         writer.setblocking(False)
         signal.set_wakeup_fd(writer.fileno())
@@ -210,22 +210,22 @@ class Sentinel:
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, ENDING_SIGNALS)  # they were blocked for the re-exec
         now = boot_time_s()
-        if former is not None:
-            self._resume(former, now)
+        if previous is not None:
+            self._resume(previous, now)
         self._processes.start(now)
 
-    def _resume(self, former: HandOver, now: float) -> None:
+    def _resume(self, previous: HandOver, now: float) -> None:
         """Resume after a re-exec. The child processes are still running."""
-        for message in former.messages:
+        for message in previous.messages:
             self._handle_message(message)
-        self.loop.resume(former.loop, now)
-        if former.loop.watchdog_s:
+        self.loop.resume(previous.loop, now)
+        if previous.loop.watchdog_s:
             self._watchdog.arm()
-        self._processes.take_over(former.children, former.request, now)
-        self._fabric.choice.chosen.update(former.routes)
-        self.exit_status, self._archive_suffix = former.end.exit_status, former.end.archive_suffix
-        self._stop_limit_at = former.end.limit_at
-        if former.end.begun:
+        self._processes.take_over(previous.children, previous.request, now)
+        self._fabric.choice.chosen.update(previous.routes)
+        self.exit_status, self._archive_suffix = previous.end.exit_status, previous.end.archive_suffix
+        self._stop_limit_at = previous.end.limit_at
+        if previous.end.begun:
             self._end_node()
         log("the sentinel has replaced its program; no lease has expired")
 
@@ -349,8 +349,8 @@ class Sentinel:
 
     def _replace_programs(self) -> None:
         """Replace the daemon or re-execute the sentinel, if that is due. Called right after a lease renewal."""
-        if self._former is not None:
-            self._former = None
+        if self._previous is not None:
+            self._previous = None
             self._processes.replace_service(boot_time_s())
         elif not self._stop_limit_at and not self._stopping:
             self._next_program.execute_wanted()
@@ -557,20 +557,20 @@ def main() -> int:
         for directory in archived_states(file_paths):
             log(f"this machine was a node before; its previous files are in {directory}")
         return 4
-    former = None
+    previous = None
     try:
         if CONTINUE in sys.argv:
             harden(_read_options(file_paths))  # the lease depends on this program as soon as it has taken over
-            former = take_over(file_paths, int(sys.argv[-1]))
+            previous = take_over(file_paths, int(sys.argv[-1]))
         # Take the lock before any file is read or changed: a second sentinel would terminate the first one's programs
         # and addresses. Wait for a previous sentinel that is still exiting, because a stop is reported as finished as
         # soon as the daemon has exited.
-        lock = former.lock if former else lock_for_process(file_paths.sentinel_lock, 2 * CHILD_END_LIMIT_S)
+        lock = previous.lock if previous else lock_for_process(file_paths.sentinel_lock, 2 * CHILD_END_LIMIT_S)
         if lock is None:
             log("this node already runs; nothing was changed")
             return 1
         options = _read_options(file_paths)
-        sentinel = Sentinel(file_paths, options, lock, former)
+        sentinel = Sentinel(file_paths, options, lock, previous)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as problem:
         log(f"the node was not started: {type(problem).__name__}: {problem}")
         log(
@@ -578,8 +578,8 @@ def main() -> int:
             f"damaged"
         )
         log("restore the file from a backup of this node; nothing was changed or deleted")
-        return 1 if former else 4  # with 1, systemd starts the node again
-    if former is None:
+        return 1 if previous else 4  # with 1, systemd starts the node again
+    if previous is None:
         harden(options)
     sentinel.start()
     gc.freeze()  # the modules stay loaded, so the garbage collector need not scan them

@@ -43,9 +43,9 @@ class ServiceConnection:
         selector: selectors.BaseSelector,
         on_message: Callable[[channel.ToSentinel | channel.ToService], None],
         on_connect: Callable[[], None],
-        former: int = -1,
+        previous: int = -1,
     ) -> None:
-        """Listen on the socket at `path`. `former` is the connection from before a re-exec, or -1."""
+        """Listen on the socket at `path`. `previous` is the connection from before a re-exec, or -1."""
         self._selector = selector
         self._on_message = on_message
         self._on_connect = on_connect
@@ -54,8 +54,8 @@ class ServiceConnection:
         self._unsent = b""
         self._waiting: dict[type, channel.ToService] = {}
         listen(path, selector, self._accept)
-        if former >= 0:
-            self._use(socket.socket(fileno=former))
+        if previous >= 0:
+            self._use(socket.socket(fileno=previous))
 
     @property
     def descriptor(self) -> int | None:
@@ -115,9 +115,9 @@ class ServiceConnection:
         """Send a message to the daemon. If it is not reading, only the latest message of each type stays queued."""
         if self._connection is None:
             return
-        former = self._waiting.get(type(message))
-        if isinstance(message, Report) and isinstance(former, Report) and message.order is None:
-            message = replace(message, order=former.order)  # keep the order of a report that was never sent
+        previous = self._waiting.get(type(message))
+        if isinstance(message, Report) and isinstance(previous, Report) and message.order is None:
+            message = replace(message, order=previous.order)  # keep the order of a report that was never sent
         self._waiting[type(message)] = message
         self._flush()
 

@@ -77,13 +77,13 @@ class HostConnection:
         replica_reported: Callable[[channel.ReplicaReport], None] = lambda _: None,
     ) -> None:
         self.name = name
-        self.present: frozenset[str] = frozenset()
+        self.running: frozenset[str] = frozenset()
         """The resources that run in this host, as far as the host has reported."""
         self.has_reported = False
         """True if the host has reported all its resources on the current connection."""
-        self.former: frozenset[str] = frozenset()
-        self.former_open: frozenset[str] = frozenset()
-        """The previous `present` and `open_resources` while an inventory is processed; otherwise empty."""
+        self.previous_running: frozenset[str] = frozenset()
+        self.previous_open: frozenset[str] = frozenset()
+        """The previous `running` and `open_resources` while an inventory is processed; otherwise empty."""
         self._path = directory / f"{name}.sock"
         self._release = RELEASE
         self._open_resources: set[str] = set()
@@ -147,23 +147,23 @@ class HostConnection:
             case channel.State(resource_id=resource, state=state, detail=detail):
                 self._awaiting_online.pop(resource, None)
                 self._note_maintenance(report)
-                self.present = self.present - {resource} if state.value in STOPPED_STATES else self.present | {resource}
+                self.running = self.running - {resource} if state.value in STOPPED_STATES else self.running | {resource}
                 self._seen(resource, state.value, detail, flags_of(report))
-            case channel.InventoryReport(states=present, locks=locks):
+            case channel.InventoryReport(states=running, locks=locks):
                 self._release = report.release
                 self._locks_reported(self.name, locks)
                 self._awaiting_online.clear()
                 # The host has only the resources that it lists; in case of doubt, Open is sent again.
                 self._opened.clear()
-                self.former_open, self._open_resources = self.open_resources, {one.resource_id for one in present}
-                self.former, self.present = self.present, _running(present)
-                for one in present:
+                self.previous_open, self._open_resources = self.open_resources, {one.resource_id for one in running}
+                self.previous_running, self.running = self.running, _running(running)
+                for one in running:
                     self._note_maintenance(one)
                     self._seen(one.resource_id, one.state.value, one.detail, flags_of(one))
                 self.has_reported = True
                 # This call comes last: before all states are known, a part of a group would seem not to run.
-                self._inventory_received(self.name, frozenset(one.resource_id for one in present))
-                self.former = self.former_open = frozenset()
+                self._inventory_received(self.name, frozenset(one.resource_id for one in running))
+                self.previous_running = self.previous_open = frozenset()
             case channel.CommandRefused(resource_id=resource, command=command, code=code, detail=detail):
                 self._logged(resource, "warning", f"{command} refused ({code.value}): {detail}")
                 self._refused(resource, command, code, detail)
@@ -182,7 +182,7 @@ class HostConnection:
         outcome: tuple[ResourceState, str] = ("cannot_here" if here else "failed", f"{code.value}: {detail}")
         if command == "open":
             self._opened.pop(resource, None)
-            if resource not in self._awaiting_online and resource in self.present:
+            if resource not in self._awaiting_online and resource in self.running:
                 return  # the resource keeps running unchanged; the refused Open was only an update
             self._open_resources.discard(resource)
             if resource not in self._awaiting_online:
@@ -191,7 +191,7 @@ class HostConnection:
                 self._awaiting_online[resource] = outcome  # the next command may still bring an older instance online
         elif command == "online":
             outcome = self._awaiting_online.pop(resource, None) or outcome
-            self.present -= {resource}
+            self.running -= {resource}
             self._seen(resource, *outcome, NO_FLAGS)
 
     def send(self, command: Command) -> None:
@@ -201,7 +201,7 @@ class HostConnection:
                 self._open(spec)
                 if self._writer is not None:
                     self._awaiting_online[spec.id] = None
-                    self.present |= {spec.id}
+                    self.running |= {spec.id}
                 self._write(channel.Online(spec.id, token, self._promotion(promotion)))
             case Respecify(spec=spec, maintained=maintained):
                 self._open(spec, maintained=spec.id in self._maintained if maintained is None else maintained)

@@ -75,8 +75,8 @@ class HostNotices:
                 self._send_specification(known.record)
             elif stored_id(resource) in self._decisions.view.resources:
                 continue  # only the instance is gone, and may start again
-            elif (former := self._known.pop(resource, None)) is not None:
-                self._deleted(former)
+            elif (previous := self._known.pop(resource, None)) is not None:
+                self._deleted(previous)
 
     def send_missed_changes(self, connection: HostConnection) -> None:
         """Send a host the changes that it has missed, after it has reported its open resources."""
@@ -85,7 +85,7 @@ class HostNotices:
             if known is not None:
                 connection.send(Respecify(self._decisions.spec_for_host(known.record)))
             elif (
-                resource not in connection.present and stored_id(resource) not in self._decisions.view.resources
+                resource not in connection.running and stored_id(resource) not in self._decisions.view.resources
             ):  # `HostConnections` terminates deleted resources that still run
                 connection.close(resource, deleted=True)
 

@@ -44,7 +44,7 @@ from quorate.wire.host_channel import (
     RequestAnswer,
     RequestToCluster,
 )
-from quorate.wire.host_names import FORMER_PREFIX, OWN_PREFIX
+from quorate.wire.host_names import OWN_PREFIX, PREVIOUS_PREFIX
 from quorate.wire.program_requests import ProgramAnswer
 
 CHILD_PREFIX = "host-"
@@ -155,7 +155,7 @@ class HostConnections:
             case TakeOffline(resource=resource) | End(resource=resource):
                 known = self._decisions.view.resources.get(resource)
                 for connection in self._connections_with(resource):
-                    if known is not None and resource in connection.present:
+                    if known is not None and resource in connection.running:
                         connection.send(
                             Respecify(self._decisions.spec_for_host(known.record))
                         )  # the host must know the current action for a failed stop
@@ -171,13 +171,13 @@ class HostConnections:
         if not spec.is_replicated:
             return specified
         holders = (one for one in self._connections.values() if spec.id in one.open_resources)
-        return max(holders, key=lambda one: spec.id in one.present, default=specified)
+        return max(holders, key=lambda one: spec.id in one.running, default=specified)
 
     def announce_addresses(self) -> None:
         """Have the hosts announce all of this node's virtual IPs to the neighbors again."""
         known = self._decisions.view.resources
         for connection in self._connections.values():
-            for resource in connection.present & known.keys():
+            for resource in connection.running & known.keys():
                 if known[resource].record.type == "ip_address":
                     connection.announce(resource)
 
@@ -185,7 +185,7 @@ class HostConnections:
         """Send the next step for its replica to the host of a replicated resource."""
         spec, view = wanted.spec, self._decisions.view
         connection = self._host_for(spec)
-        if self._former_hosts_missing():  # the primary may run there
+        if self._previous_hosts_missing():  # the primary may run there
             self._waiting_replicas.add(spec.id)
             return
         known = view.assignments.get(spec.group)
@@ -261,14 +261,14 @@ class HostConnections:
     def prepare(self, specs: tuple[ResourceSpec, ...]) -> None:
         """Notify the hosts that these resources may soon come online on this node."""
         for spec in specs:
-            if not self._former_hosts_missing():
+            if not self._previous_hosts_missing():
                 self._host_for(spec).prepare(spec)
 
     async def search(self, resource: str, *, may_stop: bool) -> str | None:
         """Return what a resource's agent finds on this node, or "". Return None if it cannot be queried now."""
         if self._group is None or not self.all_reported():
             return None
-        if any(resource in connection.present for connection in self._connections.values()):
+        if any(resource in connection.running for connection in self._connections.values()):
             return None  # it is still stopping
         known = self._decisions.view.resources.get(resource)
         spec = known.record if known is not None else None
@@ -282,7 +282,7 @@ class HostConnections:
         for name in [
             name
             for name, connection in self._connections.items()
-            if name not in wanted and connection.has_reported and not connection.present
+            if name not in wanted and connection.has_reported and not connection.running
         ]:
             self._tasks.pop(name).cancel()
             self._forget_replicas(self._connections.pop(name))
@@ -299,7 +299,7 @@ class HostConnections:
 
     def _connections_with(self, resource: str) -> list[HostConnection]:
         """Return the connections to the hosts that have the resource now. Its spec may already name another host."""
-        connections = [connection for connection in self._connections.values() if resource in connection.present]
+        connections = [connection for connection in self._connections.values() if resource in connection.running]
         if connections:
             return connections
         known = self._decisions.view.resources.get(resource)
@@ -378,9 +378,9 @@ class HostConnections:
         specified |= {copy_id(stored_id(resource), self._decisions.node) for resource in specified}
         connection = self._connections.get(host)  # there is no connection if the host was just stopped
         if connection is not None:
-            had = connection.open_resources | connection.former_open
+            had = connection.open_resources | connection.previous_open
             specified |= {one for one in had if one in view and view[one].record.is_replicated}
-            specified |= connection.present | connection.former
+            specified |= connection.running | connection.previous_running
         return frozenset(specified)
 
     def _contact_lost(self, host: str) -> None:
@@ -394,15 +394,15 @@ class HostConnections:
             self._delayed_reports.pop(resource, None)  # the next report of all resources shows the state
         self._decisions.contact_lost(self._resources_of(host))
 
-    def _inventory_received(self, host: str, present: frozenset[str]) -> None:
+    def _inventory_received(self, host: str, current: frozenset[str]) -> None:
         """Process a host's inventory. Resources that are not in it have stopped.
 
         That is certain, because the sentinel restarts a host only after everything that its predecessor started is
         gone. But a resource can still run in a host of a previous release, so the other inventories wait until all
         those hosts have reported.
         """
-        if not host.startswith(FORMER_PREFIX) and self._former_hosts_missing():
-            self._waiting_inventories[host] = present
+        if not host.startswith(PREVIOUS_PREFIX) and self._previous_hosts_missing():
+            self._waiting_inventories[host] = current
             return
         if host == SHARED:
             self._decisions.hosts_ready = True
@@ -413,12 +413,12 @@ class HostConnections:
             resource
             for name, connection in self._connections.items()
             if name != host
-            for resource in connection.present
+            for resource in connection.running
         }
         self._decisions.view.touched_all = True
         self._decisions.host_connected(self._resources_of(host))
-        self._decisions.host_lost(self._resources_of(host) - present - elsewhere)
-        for resource in present:
+        self._decisions.host_lost(self._resources_of(host) - current - elsewhere)
+        for resource in current:
             if resource not in self._decisions.view.resources and not self._group_of(resource):
                 # The resource was deleted while no daemon was running to stop it.
                 self._connections[host].close(
@@ -428,21 +428,21 @@ class HostConnections:
         self._undecided.clear()
         self._changed()
         self._take_waiting_inventories()
-        if not present:
+        if not current:
             self.end_unused_hosts()
 
     def _take_waiting_inventories(self) -> None:
-        if self._waiting_replicas and not self._former_hosts_missing():
+        if self._waiting_replicas and not self._previous_hosts_missing():
             replicas, self._waiting_replicas = frozenset(self._waiting_replicas), set()
             self._decisions.host_connected(replicas)
             self._decisions.view.touched_all = True
             self._changed()
-        if self._waiting_inventories and not self._former_hosts_missing():
+        if self._waiting_inventories and not self._previous_hosts_missing():
             waiting, self._waiting_inventories = self._waiting_inventories, {}
-            for host, present in waiting.items():
-                self._inventory_received(host, present)
+            for host, current in waiting.items():
+                self._inventory_received(host, current)
 
-    def _former_hosts_missing(self) -> bool:
+    def _previous_hosts_missing(self) -> bool:
         """Return True if a host of a previous release has not reported its resources yet."""
-        former = (name for name in self._children if name.startswith(FORMER_PREFIX))
-        return any(name not in self._connections or not self._connections[name].has_reported for name in former)
+        previous = (name for name in self._children if name.startswith(PREVIOUS_PREFIX))
+        return any(name not in self._connections or not self._connections[name].has_reported for name in previous)

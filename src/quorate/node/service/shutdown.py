@@ -134,8 +134,8 @@ class Shutdown:
         key = f"{keys.INTENT_NODE}{context.node}"
         while not context.view.node_intent(context.node).stopping:
             known = context.view.node_intents.get(context.node)
-            former = context.view.node_intent(context.node)
-            intent = replace(former, stopping=True, requested_at_s=context.wall_time_s())
+            previous = context.view.node_intent(context.node)
+            intent = replace(previous, stopping=True, requested_at_s=context.wall_time_s())
             try:
                 await context.store.commit([guard(key, known)], [Put(key, encode(intent))])
             except StoreError as problem:

@@ -137,12 +137,12 @@ async def _claim_witness_record(file_paths: FilePaths, plan: Plan, say: Say) -> 
     await note_file.at(kind, spec.path)
     try:
         witness = await open_light(file_paths, kind, spec.path, cluster, RECORD_LIMIT_S)
-        former = await witness.read()
-        if former is None and note_file.note.seen:
+        previous = await witness.read()
+        if previous is None and note_file.note.seen:
             raise Refused([error("light_witness_empty", path=spec.path)])
         claim = f"{node}-{secrets.token_hex(8)}"
-        record = next_record(former, note_file.note.seen, cluster=cluster, holder=node, claim=claim)
-        won = await witness.swap(former, record)
+        record = next_record(previous, note_file.note.seen, cluster=cluster, holder=node, claim=claim)
+        won = await witness.swap(previous, record)
     except WitnessLost as lost:
         raise Refused([error("light_witness_silent", path=spec.path, problem=lost)]) from lost
     if not won:
@@ -334,9 +334,9 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
                 counted = replace(failures_of(view, node), last_counted=record.incarnation)
                 writes += [Put(keys.member(node), encode(down)), Put(f"{keys.NODE_FAILURES}{node}", encode(counted))]
         if plan.quorum_lost or plan.light_lost or view.quorum_spec.votes:
-            former = view.quorum_spec
+            previous = view.quorum_spec
             new_quorum_spec = replace(
-                former, model="node_majority", kind="", path="", votes=0, vote_pending=False, member=""
+                previous, model="node_majority", kind="", path="", votes=0, vote_pending=False, member=""
             )
             writes.append(Put(keys.SPEC_QUORUM, encode(new_quorum_spec)))
         coordinator = view.authority.coordinator

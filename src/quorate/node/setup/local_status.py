@@ -106,8 +106,8 @@ def clean_up(file_paths: FilePaths, *, force: bool) -> Path | None:
     if is_locked(file_paths.sentinel_lock):
         raise Refused([error("node_runs", where=where)])
     state = local_state(file_paths)
-    former = archived_states(file_paths)
-    if not file_paths.state.is_dir() or all(entry in former for entry in file_paths.state.iterdir()):
+    previous = archived_states(file_paths)
+    if not file_paths.state.is_dir() or all(entry in previous for entry in file_paths.state.iterdir()):
         return None
     if not force:
         if not state.number:

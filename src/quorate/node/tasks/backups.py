@@ -64,18 +64,18 @@ class BackupTask:
         known, coordinator = self._view.cluster, self._view.authority.coordinator
         if known is None or coordinator is None or not self._context.leads():
             return
-        former = self._view.backup
-        unrecorded = self._last[1] if self._last is not None and self._last[0] == former else None
-        status = unrecorded or (former.record if former is not None else BackupStatus())
+        previous = self._view.backup
+        unrecorded = self._last[1] if self._last is not None and self._last[0] == previous else None
+        status = unrecorded or (previous.record if previous is not None else BackupStatus())
         now_s = self._context.wall_time_s()
         if is_due(known.record, status, now_s):
             status = await self._make(known.record, status, now_s)
-            self._last = former, status
+            self._last = previous, status
         elif unrecorded is None:
             return
         guards: list[Guard] = [
             Unchanged(keys.COORDINATOR, coordinator.revision),
-            guard(keys.BACKUP, former),
+            guard(keys.BACKUP, previous),
         ]
         await self._store.commit(guards, [Put(keys.BACKUP, encode(status))])
 

@@ -87,7 +87,7 @@ class CheckpointWriter:
         self._node = node
 
     async def save(
-        self, resource: str, own: str, former: Known[CheckpointState] | None, wanted: CheckpointState, content: bytes
+        self, resource: str, own: str, previous: Known[CheckpointState] | None, wanted: CheckpointState, content: bytes
     ) -> Known[CheckpointState] | None:
         """Save `content` as the content of a checkpoint, and return the checkpoint's new record.
 
@@ -98,50 +98,50 @@ class CheckpointWriter:
         if guards is None:
             return None
         chunks = [content[at : at + CHUNK_BYTES] for at in range(0, len(content), CHUNK_BYTES)]
-        before = former.record if former is not None else CheckpointState()
+        before = previous.record if previous is not None else CheckpointState()
         slot: Literal["a", "b"] = "b" if before.slot == "a" and before.chunks else "a"
 
         def put(number: int) -> Put:
             return Put(keys.checkpoint_chunk(resource, own, slot, number), chunks[number])
 
         if len(chunks) > 1:
-            former = await self._note(
-                resource, own, former, replace(before, begun_chunks=max(before.most, len(chunks)))
+            previous = await self._note(
+                resource, own, previous, replace(before, begun_chunks=max(before.most, len(chunks)))
             )
-            if former is None:
+            if previous is None:
                 return None
-            before = former.record
+            before = previous.record
             for number in range(1, len(chunks)):
                 if not (await self._store.commit(guards, [put(number)], timeout_s=WRITE_LIMIT_S)).succeeded:
                     return None
         state = replace(wanted, slot=slot, chunks=len(chunks), size_bytes=len(content), begun_chunks=before.most)
         deletions = [Delete(keys.checkpoint_chunk(resource, own, before.slot, n)) for n in range(before.chunks)]
-        return await self._commit(resource, own, former, state, [put(0), *deletions])
+        return await self._commit(resource, own, previous, state, [put(0), *deletions])
 
     async def record_problem(
-        self, resource: str, own: str, former: Known[CheckpointState] | None, problem: str, needed_limit_kib: int
+        self, resource: str, own: str, previous: Known[CheckpointState] | None, problem: str, needed_limit_kib: int
     ) -> Known[CheckpointState] | None:
         """Record why a checkpoint's files are not saved, and which limit would suffice. Raises StoreError.
 
         The previously saved content is kept.
         """
-        before = former.record if former is not None else CheckpointState()
+        before = previous.record if previous is not None else CheckpointState()
         return await self._note(
-            resource, own, former, replace(before, problem=problem, needed_limit_kib=needed_limit_kib)
+            resource, own, previous, replace(before, problem=problem, needed_limit_kib=needed_limit_kib)
         )
 
     async def _note(
-        self, resource: str, own: str, former: Known[CheckpointState] | None, state: CheckpointState
+        self, resource: str, own: str, previous: Known[CheckpointState] | None, state: CheckpointState
     ) -> Known[CheckpointState] | None:
-        if former is not None and former.record == state:
-            return former
-        return await self._commit(resource, own, former, state, [])
+        if previous is not None and previous.record == state:
+            return previous
+        return await self._commit(resource, own, previous, state, [])
 
     async def _commit(
         self,
         resource: str,
         own: str,
-        former: Known[CheckpointState] | None,
+        previous: Known[CheckpointState] | None,
         state: CheckpointState,
         more: list[Write],
     ) -> Known[CheckpointState] | None:
@@ -149,6 +149,6 @@ class CheckpointWriter:
         if guards is None:
             return None
         key = keys.checkpoint(resource, own)
-        present: Guard = guard(key, former)
-        done = await self._store.commit((*guards, present), (Put(key, encode(state)), *more), timeout_s=WRITE_LIMIT_S)
+        current: Guard = guard(key, previous)
+        done = await self._store.commit((*guards, current), (Put(key, encode(state)), *more), timeout_s=WRITE_LIMIT_S)
         return Known(state, done.position.revision) if done.succeeded else None

@@ -110,9 +110,9 @@ class CheckpointTask:
         A problem with one file tree does not affect other file trees.
         """
         specs = [spec for spec in self._online() if spec.checkpoints]
-        present = {(spec.id, point.id) for spec in specs for point in spec.checkpoints}
+        current = {(spec.id, point.id) for spec in specs for point in spec.checkpoints}
         for unused in (
-            self._watched.keys() - present - {(r, p) for r, p in self._watched if r in self._waiting_commands}
+            self._watched.keys() - current - {(r, p) for r, p in self._watched if r in self._waiting_commands}
         ):
             if not self._watched[unused].lock.locked():
                 self._watched[unused].seen = None
@@ -237,12 +237,12 @@ class CheckpointTask:
         if len(packed) > limit:
             raise TreeTooLarge(f"{point.path} is larger than {limit >> 10} KiB", len(packed))
         digest, content = await in_thread(self._cipher.close, packed, spec.id, point)
-        former = await self._former(spec.id, point, watched)
-        if former is not None and former.record.digest == digest and not former.record.problem:
-            watched.state = former
+        previous = await self._latest_record(spec.id, point, watched)
+        if previous is not None and previous.record.digest == digest and not previous.record.problem:
+            watched.state = previous
             return True
         wanted = CheckpointState(digest=digest, at=self._context.wall_time(), node=self._context.node)
-        saved = await self._writer.save(spec.id, point.id, former, wanted, content)
+        saved = await self._writer.save(spec.id, point.id, previous, wanted, content)
         watched.state = saved
         watched.not_before_s = self._now() + len(content) / BYTES_PER_S
         assignment = self._view.assignments.get(spec.group)
@@ -250,7 +250,9 @@ class CheckpointTask:
             watched.token = assignment.record.number
         return saved is not None
 
-    async def _former(self, resource: str, point: Checkpoint, watched: _WatchedTree) -> Known[CheckpointState] | None:
+    async def _latest_record(
+        self, resource: str, point: Checkpoint, watched: _WatchedTree
+    ) -> Known[CheckpointState] | None:
         """Return a checkpoint's newest known record: the one that this node wrote, or the one in the cache."""
         seen = self._view.checkpoints.get((resource, point.id))
         if watched.state is None or (seen is not None and seen.revision > watched.state.revision):
@@ -261,13 +263,16 @@ class CheckpointTask:
         self, spec: ResourceSpec, point: Checkpoint, watched: _WatchedTree, why: str, size_kib: int
     ) -> None:
         needed_limit_kib = 1 << size_kib.bit_length() if size_kib else 0
-        former = await self._former(spec.id, point, watched)
-        if former is not None and (former.record.problem, former.record.needed_limit_kib) == (why, needed_limit_kib):
+        previous = await self._latest_record(spec.id, point, watched)
+        if previous is not None and (previous.record.problem, previous.record.needed_limit_kib) == (
+            why,
+            needed_limit_kib,
+        ):
             return
         name = self._view.resource_name(spec)
         log.info("checkpoint", detail=f"checkpoint {point.path} of resource {name} is not saved: {why}")
         with contextlib.suppress(StoreError):
-            watched.state = await self._writer.record_problem(spec.id, point.id, former, why, needed_limit_kib)
+            watched.state = await self._writer.record_problem(spec.id, point.id, previous, why, needed_limit_kib)
 
 
 def _same_content(known: Known[CheckpointState] | None, stored: CheckpointState) -> bool:

@@ -87,8 +87,8 @@ class DrillTask:
 
     async def _violations(self, drill: Drill, wall_s: float) -> str:
         """Return why the drill must not start now, or "" if it may."""
-        present = self._view.copy_with_writes(())
-        found = await in_thread(drill_violations, present, drill, decision_time_at(present, wall_s, {}))
+        current = self._view.copy_with_writes(())
+        found = await in_thread(drill_violations, current, drill, decision_time_at(current, wall_s, {}))
         return "; ".join(problem.what for problem in found)
 
     async def _begin(self, drill: Drill, wall_s: float) -> None:

@@ -30,7 +30,7 @@ from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, json_an
 
 KEYS: Final = "/v1/keys"
 PREFIX: Final = f"{KEYS}/"
-FORMER_PREFIXES: Final = ("job-runs/", "replicas/")
+PREVIOUS_PREFIXES: Final = ("job-runs/", "replicas/")
 """Programs cannot use these keys. Versions 1.0 and 1.1 read them for a resource that has stored no value yet."""
 ATTRIBUTES: Final = "/v1/node-attributes/"
 STORE_LIMIT_S: Final = 5.0
@@ -88,7 +88,7 @@ class GroupKeys:
         group, name = known.record.group, request.path.removeprefix(PREFIX)
         if request.sender == "type":
             return await self._answer_type(resource, request, request_id)
-        if name.startswith(FORMER_PREFIXES):
+        if name.startswith(PREVIOUS_PREFIXES):
             return refusal(403, error("group_key_reserved", key=quoted(name)))
         key = keys.GROUP_DATA + group
         match request.method:

@@ -88,8 +88,8 @@ class IncidentTask:
             known = self._view.planned_moves.get(revision)
             surplus = self._surplus_moves() if known is None else []
             if await self._write_record(f"{keys.PLANNED_MOVES}{revision}", moves, known, surplus):
-                former = known.record.total if known is not None else 0
-                self._context.measurements.moves += moves.total - former
+                previous = known.record.total if known is not None else 0
+                self._context.measurements.moves += moves.total - previous
 
     async def _write_record(self, key: str, made: V, known: Known[V] | None, surplus: list[str]) -> bool:
         """Write a record and delete the surplus ones, if this node is the coordinator. Return True if that was done.

@@ -93,13 +93,13 @@ class LocalCopyTask:
     async def is_ahead(self) -> bool:
         """Return True if the store lacks changes that this node read before the daemon started. Raises StoreError."""
         try:
-            former = await self._disk.run(lambda: read_copy(self._path))
+            previous = await self._disk.run(lambda: read_copy(self._path))
         except (DiskNotResponding, OSError):
             return False
-        if former is None:
+        if previous is None:
             return False
         now = await self._store.read(prefixes=keys.REPLICA, timeout_s=READ_LIMIT_S)
-        return lacks_changes(now, self._cluster_id, former)
+        return lacks_changes(now, self._cluster_id, previous)
 
     async def _compare(self, now: Snapshot) -> None:
         """Compare the previous daemon's snapshot with the store once, before it is replaced."""
@@ -112,9 +112,14 @@ class LocalCopyTask:
             return
         self._compared = True
         if self._archived is not None:
-            (file, former), name = self._archived, self._context.identity.name
+            (file, previous), name = self._archived, self._context.identity.name
             self.older_database = error(
-                "database_went_back", where=f"node.{name}", node=name, at=former.at, revision=former.revision, file=file
+                "database_went_back",
+                where=f"node.{name}",
+                node=name,
+                at=previous.at,
+                revision=previous.revision,
+                file=file,
             )
             log.warning("copy", detail=self.older_database.what)
 
@@ -131,9 +136,9 @@ def _archive_newer_copy(path: Path, now: Snapshot, cluster_id: str) -> tuple[Pat
 
     Return the newest archived snapshot, or None if there is none.
     """
-    former = read_copy(path)
-    if former is not None and lacks_changes(now, cluster_id, former):
-        path.rename(path.with_name(_archive_name(path, f"{former.manifest.generation}.{former.manifest.revision}")))
+    previous = read_copy(path)
+    if previous is not None and lacks_changes(now, cluster_id, previous):
+        path.rename(path.with_name(_archive_name(path, f"{previous.manifest.generation}.{previous.manifest.revision}")))
     kept = [(one, found.manifest) for one in path.parent.glob(_archive_name(path, "*")) if (found := read_copy(one))]
     ours = [(one, found) for one, found in kept if found.cluster_id == cluster_id]
     return max(ours, key=lambda one: (one[1].generation, one[1].revision), default=None)
@@ -146,7 +151,7 @@ def read_copy(path: Path) -> Backup | None:
     return None
 
 
-def lacks_changes(now: Snapshot, cluster_id: str, former: Backup) -> bool:
+def lacks_changes(now: Snapshot, cluster_id: str, previous: Backup) -> bool:
     """Return True if the store lacks changes that an earlier snapshot has.
 
     A key last written before the snapshot must have the same value in both. Otherwise the cluster was started from
@@ -154,10 +159,10 @@ def lacks_changes(now: Snapshot, cluster_id: str, former: Backup) -> bool:
     writes a key that reveals this (`keys.FORMED`). Revisions of different clusters or generations cannot be compared;
     the result is then False.
     """
-    read_at = former.manifest
+    read_at = previous.manifest
     if (cluster_id, now.position.generation) != (read_at.cluster_id, read_at.generation):
         return False
-    kept = {entry.key: entry.value for entry in former.entries}
+    kept = {entry.key: entry.value for entry in previous.entries}
     replaced = (item for item in now.items if item.mod_revision <= read_at.revision)
     return now.position.revision < read_at.revision or any(
         kept.get(one.key, one.value) != one.value for one in replaced

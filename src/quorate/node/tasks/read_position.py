@@ -49,12 +49,12 @@ class ReadPositionTask:
         self._context = context
         self._view = context.view
         self._store = context.store
-        self._former = _load(path)
+        self._previous = _load(path)
         """The read position that the previous daemon saved."""
 
     async def run(self) -> None:
         """Save the read position whenever it advances. Never returns."""
-        written = self._former
+        written = self._previous
         while True:
             await self._context.rest(PAUSE_S)
             position, formed = self._view.position, self._view.formed.revision if self._view.formed else 0
@@ -70,12 +70,12 @@ class ReadPositionTask:
 
     async def is_ahead(self) -> bool:
         """Return True if the store lacks changes that this node has read. Raises StoreError."""
-        if self._former is None:
+        if self._previous is None:
             return False
         now = await self._store.read(keys=[keys.FORMED], timeout_s=READ_LIMIT_S)
         formed = now.get(keys.FORMED)
         at = now.position
-        return formed is not None and not self._former.goes_on(at.generation, at.revision, formed.mod_revision)
+        return formed is not None and not self._previous.goes_on(at.generation, at.revision, formed.mod_revision)
 
 
 def _load(path: Path) -> ReadPosition | None:

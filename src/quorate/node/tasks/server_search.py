@@ -46,9 +46,9 @@ class ServerSearch:
         if names != set(self._users) or boot_time_s() >= self._users_until_s:
             self._users = {users: user_ids(users) for users in names}
             self._users_until_s = boot_time_s() + USERS_VALID_S
-        present = set(processes_of({user for ids in self._users.values() for user in ids}))
-        known = {entry: one for entry, one in self._processes.items() if entry in present}
-        for entry in present - known.keys():
+        current = set(processes_of({user for ids in self._users.values() for user in ids}))
+        known = {entry: one for entry, one in self._processes.items() if entry in current}
+        for entry in current - known.keys():
             process = read_process(entry[0])
             if process is None or process.is_dying or process.user != entry[1]:
                 continue

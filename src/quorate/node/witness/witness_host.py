@@ -137,8 +137,8 @@ class WitnessedCluster:
                     await self._run_member(peers, member, ())
                 else:  # the cluster removes the member and adds a new one, as if all its data were lost
                     await self._answer_until_change(peers, "lacks data", listed, decision)
-            case CreateMember(id=member, former=former):
-                await in_thread(self._directory.archive_data, former)
+            case CreateMember(id=member, previous=previous):
+                await in_thread(self._directory.archive_data, previous)
                 await in_thread(self._directory.note_created, member)
                 initial = next(m for m in listed if (own := self._own_member(m)) is not None and own.id == member)
                 await self._run_member(peers, member, initial)
@@ -159,7 +159,7 @@ class WitnessedCluster:
         )
 
     async def _answer_until_change(
-        self, peers: Peers, reported_state: str, listed: list[tuple[Member, ...]], former: WitnessHostDecision
+        self, peers: Peers, reported_state: str, listed: list[tuple[Member, ...]], previous: WitnessHostDecision
     ) -> None:
         """Serve why the listed members do not run, until the decision changes or other members are listed."""
         meant = {member.id for member in self._own_members(listed)}
@@ -167,7 +167,7 @@ class WitnessedCluster:
             while True:
                 await asyncio.sleep(CHECK_INTERVAL_S)
                 listed, decision = await self._decide(peers)
-                if decision != former or not {member.id for member in self._own_members(listed)} <= meant:
+                if decision != previous or not {member.id for member in self._own_members(listed)} <= meant:
                     return
 
     def _log_once(self, text: str) -> None:

@@ -90,7 +90,7 @@ class AddressTable:
             ended_s = boot_time_s()
             self._known_until_s = ended_s + max(KNOWN_S, (ended_s - began_s) / READING_SHARE)
 
-    def present(self, address: InterfaceAddress) -> bool:
+    def is_present(self, address: InterfaceAddress) -> bool:
         """Return True if this node has the address on this interface."""
         self._read_again()
         return address in self._known

@@ -146,7 +146,7 @@ class HostedAddresses(Addresses):
 
     @override
     def present(self, address: ServiceAddress) -> bool:
-        found = self._address_table.present(self._on_interface(address))
+        found = self._address_table.is_present(self._on_interface(address))
         return found or self._restore_soon(address, "the address is missing on its network interface")
 
     @override
@@ -193,7 +193,7 @@ class HostedAddresses(Addresses):
 
     def _save_routes(self, address: ServiceAddress) -> None:
         is_watched = address in self._watches and address not in self._restorations
-        if is_watched and self._address_table.present(self._on_interface(address)):
+        if is_watched and self._address_table.is_present(self._on_interface(address)):
             routes = tuple(self._address_table.routes_from(address.address))
             self._watches[address] = replace(self._watches[address], routes=routes)
 

@@ -39,18 +39,18 @@ class DiskWatch:
         await asyncio.wait({self._task})
 
     async def _run(self) -> None:
-        interval_s, waited_s, former = min(INTERVAL_S, self._timeout_s / 4), 0.0, None
+        interval_s, waited_s, previous = min(INTERVAL_S, self._timeout_s / 4), 0.0, None
         read = start_task(self._read(), f"read {self._path}")
         try:
             while True:
                 await asyncio.sleep(interval_s)
                 writes = self._finished_writes()
-                if read.done() and (writes is None or writes != former):
+                if read.done() and (writes is None or writes != previous):
                     waited_s, self.hang = 0.0, ""
                     read = start_task(self._read(), f"read {self._path}")
                 else:
                     waited_s += interval_s  # a stall of this process counts as only one interval
-                former = writes
+                previous = writes
                 if waited_s >= self._timeout_s and not self.hang and not self._outages.excuses(boot_time_s()):
                     self.hang = f"the disk {self._path} hangs: it has not responded for {self._timeout_s:g} s"
                     self._on_hang(self.hang)

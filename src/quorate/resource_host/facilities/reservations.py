@@ -97,18 +97,18 @@ class HostedReservations(Reservations):
     def _take(self, path: str, key: int) -> None:
         with contextlib.closing(self._open_disk(path)) as disk:
             reservations = SharedDisk(disk)
-            former = reservations.reservation().key
-            if former and former >> 32 != self._resource:
-                raise ReservedByOthers(f"{path} is reserved by another system, with the key {former:#x}")
+            previous = reservations.reservation().key
+            if previous and previous >> 32 != self._resource:
+                raise ReservedByOthers(f"{path} is reserved by another system, with the key {previous:#x}")
             try:
                 disk.wait_for_writes()  # once the key is registered, writes from an earlier start would be accepted
                 if not self._lease_is_valid():
                     raise HoldRefused("this node's lease has expired")
-                reservations.take(key, former)
+                reservations.take(key, previous)
             except Conflict as problem:
                 raise HoldRefused(f"another node has reserved {path} at the same time") from problem
             except (OSError, ScsiProblem) as problem:
-                if isinstance(problem, Unsupported) and not former:
+                if isinstance(problem, Unsupported) and not previous:
                     raise
                 # The disk supports reservations, so it must not be used without one: both nodes could have a key now.
                 raise HoldRefused(f"{path} has failed while this node reserved it: {problem}") from problem

@@ -343,10 +343,10 @@ class Instance:
         self.replica.ended()
         self.note_held()
 
-    async def _notify_type(self, former: asyncio.Task[None] | None, new_notices: tuple[Notice, ...]) -> None:
+    async def _notify_type(self, previous: asyncio.Task[None] | None, new_notices: tuple[Notice, ...]) -> None:
         """Deliver notifications to the resource type, after all previous ones."""
-        if former is not None:
-            await former
+        if previous is not None:
+            await previous
         for name, call in new_notices:
             async with self._calls.alone(name):
                 try:

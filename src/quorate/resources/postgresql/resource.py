@@ -189,7 +189,7 @@ class Postgresql(ReplicatedType):
         assert self._sealed_at is not None
         return self._sealed_at.data, used
 
-    async def _give_up_former_data(self, primary: Replica) -> None:
+    async def _discard_previous_data(self, primary: Replica) -> None:
         """Discard data from before an adoption, but only once a primary is running with the adopted data."""
         settings, other = self.read_settings(Settings), self._backups.other_data
         if await other.is_given_up(settings, self.given_up):
@@ -207,7 +207,7 @@ class Postgresql(ReplicatedType):
         await self._backups.before_rebuild()
         await self._server.require_unused(self.read_settings(Settings))
         await ports_of(self.read_settings(Settings)).require_free()  # otherwise every rebuild would be wasted
-        await self._give_up_former_data(primary)
+        await self._discard_previous_data(primary)
         settings = await self._renew_settings()
         await self._setting.write()
         tablespaces = await self._copies.check(primary)
@@ -426,9 +426,9 @@ class Postgresql(ReplicatedType):
         await self._disk.before_start()
         if not self._stands_by or self._has_other_port or await self._server.listening_fault():
             await self.offline()
-        former = await self._sealed_generation() if self._server.running else await self._start_as(promotion)
+        previous = await self._sealed_generation() if self._server.running else await self._start_as(promotion)
         try:
-            end = await self._promote(promotion.generation, former)
+            end = await self._promote(promotion.generation, previous)
             if self._server.raised_limits:  # only a server that starts as primary can lower them
                 await self.offline()
                 end = await self._promote(promotion.generation, await self._start_as(promotion))
@@ -464,15 +464,15 @@ class Postgresql(ReplicatedType):
             await wait_with_progress(self.context, "replaying the WAL", check)
         return control.generation
 
-    async def _promote(self, generation: int, former: int) -> int:
+    async def _promote(self, generation: int, previous: int) -> int:
         """Promote the server, with commits still blocked. Return the LSN after a change of the new generation."""
         self._is_primary, self._stands_by, self._followed, self._primary_problem = True, False, None, ""
         self._history = HistoryArchive(self.context, self._server, generation)
-        if former > generation:
+        if previous > generation:
             raise CannotComeOnlineAnywhere(
-                f"the database has the timeline {former}, so the generation {generation} is too low"
+                f"the database has the timeline {previous}, so the generation {generation} is too low"
             )
-        unused = (file_name(number) for number in range(former + 1, generation))
+        unused = (file_name(number) for number in range(previous + 1, generation))
         end = await self._server.run(*shell_command(BEFORE_PROMOTION, self._server.settings.data_folder, *unused))
         if end.exit_code != 0:
             raise ResourceFailed(f"the promotion cannot be prepared: {end.text}")

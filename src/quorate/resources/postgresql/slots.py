@@ -48,11 +48,11 @@ class Slots:
     async def step_as_primary(self) -> str:
         """Drop the slots of absent standbys. Return any problems with user-created slots, or ""."""
         now_s, problems, local = running_time_s(), list[str](), list[str]()
-        former, self._unused_since_s = self._unused_since_s, {}
+        previous, self._unused_since_s = self._unused_since_s, {}
         for name, is_active, is_local, is_lost, held, room in await self._server.query(ON_PRIMARY):
             if name.startswith(SLOT_PREFIX):
                 if is_active == "f":
-                    since_s = self._unused_since_s[name] = former.get(name, now_s)
+                    since_s = self._unused_since_s[name] = previous.get(name, now_s)
                     if is_lost == "t" or now_s - since_s >= UNUSED_S:
                         await self._server.query(f"SELECT pg_drop_replication_slot('{name}')")
             elif is_lost == "t":

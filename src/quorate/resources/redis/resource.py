@@ -145,8 +145,8 @@ class Redis(ReplicatedType):
         """Return True if a standby has lost its data, or if its primary has stopped and properties have changed."""
         if state is None:
             return not await self._server.has_data()
-        former, self._stream = self._stream, state.stream
-        is_interrupted = not state.is_synchronized or state.stream != former
+        previous, self._stream = self._stream, state.stream
+        is_interrupted = not state.is_synchronized or state.stream != previous
         return self._followed is not None and is_interrupted and await self._is_outdated()
 
     async def _follow(self, primary: Replica | None) -> None:

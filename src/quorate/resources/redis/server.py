@@ -128,7 +128,7 @@ class Server:
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
         self._known, self._noted = None, ""
         self.is_secured, self.follows_plain = await self._prepare(), False
-        self._credentials = credentials = await self._present_credentials()
+        self._credentials = credentials = await self._current_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
         words = shell_command(START, self.settings.data_folder, DROPPED)
         end = await self._call(words, CONFIGURATION=self._configuration(credentials))
@@ -203,7 +203,7 @@ class Server:
             raise CannotComeOnlineAnywhere("password is not set")
         return password
 
-    async def _present_credentials(self) -> Credentials:
+    async def _current_credentials(self) -> Credentials:
         try:
             return await self._context.authority.credentials(REPLICA_USER)
         except NoCredentials as problem:
@@ -211,19 +211,19 @@ class Server:
 
     async def renew(self) -> None:
         """Make the running server use the current credentials. Raise NoAnswer or ResourceFailed."""
-        former, present = self._credentials, await self._present_credentials()
-        if former is None or present == former:
+        previous, current = self._credentials, await self._current_credentials()
+        if previous is None or current == previous:
             return
-        await self.files.write(self.settings.user, present, self._own_password)
+        await self.files.write(self.settings.user, current, self._own_password)
         await self.send("CONFIG", "SET", "tls-cert-file", self.files.own)  # makes Redis reload all its TLS files
-        await self.send("ACL", "SETUSER", REPLICA_USER, *password_rules(*present.passwords))
+        await self.send("ACL", "SETUSER", REPLICA_USER, *password_rules(*current.passwords))
         if not self.follows_plain:
-            await self.send("CONFIG", "SET", "masterauth", secret=present.passwords[0])
-        if not set(former.issuers) <= set(present.issuers):
+            await self.send("CONFIG", "SET", "masterauth", secret=current.passwords[0])
+        if not set(previous.issuers) <= set(current.issuers):
             # An evicted node may be connected. Redis does not identify the peer, so force all links to reconnect.
             await self.send("CLIENT", "KILL", "USER", REPLICA_USER)
             await self.send("CLIENT", "KILL", "TYPE", "master")
-        self._credentials = present
+        self._credentials = current
 
     async def secure(self) -> None:
         """Permanently disable replication with the clients' password. Raise NoAnswer."""

@@ -72,9 +72,9 @@ class RedisState(LocalValue, kw_only=True):
         """Return the identity, generation and mark, which only the primary's resource may change."""
         return self.data, self.generation, self.mark
 
-    def can_follow(self, former: RedisState) -> bool:
-        """Return False if no primary could have written this state after `former`."""
-        return self.stream != former.stream or (self.data == former.data and self.stamp >= former.stamp)
+    def can_follow(self, previous: RedisState) -> bool:
+        """Return False if no primary could have written this state after `previous`."""
+        return self.stream != previous.stream or (self.data == previous.data and self.stamp >= previous.stamp)
 
     def library(self) -> tuple[str, ...]:
         """Return the `FUNCTION LOAD` command that stores the identity, generation and mark."""

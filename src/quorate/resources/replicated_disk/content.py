@@ -69,10 +69,10 @@ class Content(LocalValue, kw_only=True):
 
 def metadata_in(block: bytes) -> Metadata | None:
     """Parse the DRBD 8 metadata in the last full block of a disk. Return None if there are none."""
-    sectors, current, base, *former, identity, _, flags, magic = _HEAD.unpack_from(block)
+    sectors, current, base, *previous, identity, _, flags, magic = _HEAD.unpack_from(block)
     if magic not in _MAGIC_NUMBERS:
         return None
-    ancestry = Ancestry(current=current & ~1, base=base & ~1, former=tuple(uuid & ~1 for uuid in former))
+    ancestry = Ancestry(current=current & ~1, base=base & ~1, former=tuple(uuid & ~1 for uuid in previous))
     is_whole = bool(flags & _CONSISTENT and flags & _WAS_UP_TO_DATE)
     return Metadata(ancestry=ancestry, size_bytes=sectors * 512, identity=identity, is_whole=is_whole)
 

@@ -53,14 +53,14 @@ class KernelDevice(Device):
     """One DRBD device. `settings` returns the current properties, and `note` is the path of the local state file."""
 
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
-        self._context, self._present_settings, self._note = context, settings, note
+        self._context, self._current_settings, self._note = context, settings, note
         self._used: Settings | None = None
         """The properties with which this object brought the device up. None while it is down."""
         self._ends: connection.Ends = ("", "", 0)
 
     @property
     def _settings(self) -> Settings:
-        return self._used or self._present_settings()
+        return self._used or self._current_settings()
 
     @property
     def _marks(self) -> Path:
@@ -80,7 +80,7 @@ class KernelDevice(Device):
 
     @override
     def is_outdated(self) -> bool:
-        used, wanted = self._settings, self._present_settings()
+        used, wanted = self._settings, self._current_settings()
         return (used.device, used.minor) != (wanted.device, wanted.minor)
 
     # ---------------------------------------------------------------- the disk and the local state
@@ -95,7 +95,7 @@ class KernelDevice(Device):
 
     @override
     async def content(self) -> Content:
-        await self._remove_former()
+        await self._remove_leftover()
         return await read_content(await self._disk())
 
     @override
@@ -147,7 +147,7 @@ class KernelDevice(Device):
 
     @override
     async def up(self) -> None:
-        await self._remove_former()
+        await self._remove_leftover()
         settings, disk = self._settings, await self._disk()
         if not drbd.STATES.exists():
             await run("modprobe", "drbd")
@@ -189,7 +189,7 @@ class KernelDevice(Device):
             draft.replace(link)
         HANDLER_SETTING.write_text(str(handler))
 
-    async def _remove_former(self) -> None:
+    async def _remove_leftover(self) -> None:
         """Remove any leftover of this resource's device, such as one that was forced down while in use."""
         if self._is_own():
             await self.end()

@@ -163,7 +163,7 @@ class LvmVolumeGroup(ResourceType):
             await reserve(self.context, disk, settings.reservation)
         if report.system_id != self._own_id:
             # If another node has replaced the system ID in the meantime, LVM rejects this command.
-            await self._change("vgchange", "--yes", "--systemid", self._own_id, name, former_id=report.system_id)
+            await self._change("vgchange", "--yes", "--systemid", self._own_id, name, previous_id=report.system_id)
         if is_new:
             if report.vg[0].vg_autoactivation:
                 await self._change("vgchange", "--setautoactivation", "n", name)
@@ -252,11 +252,11 @@ class LvmVolumeGroup(ResourceType):
             )
         return msgspec.json.decode(end.output, type=_Answer).report[0]
 
-    async def _change(self, command: Literal["vgchange", "lvchange"], *words: str, former_id: str = "") -> None:
+    async def _change(self, command: Literal["vgchange", "lvchange"], *words: str, previous_id: str = "") -> None:
         """Run an LVM command under this node's system ID. Raise ResourceFailed."""
         settings = f'global/system_id_source="lvmlocal" local/system_id="{self._own_id}" activation/monitoring=0'
-        if former_id:
-            settings += f' local/extra_system_ids=["{former_id}"]'
+        if previous_id:
+            settings += f' local/extra_system_ids=["{previous_id}"]'
         end = await self._call(command, "--config", settings, *words, with_errors=True)
         if end.exit_code != 0:
             raise ResourceFailed(f"{command} {' '.join(words)} {end.words}: {' '.join(end.output.split())}")

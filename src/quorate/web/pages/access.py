@@ -75,17 +75,17 @@ def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
     )
 
 
-def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | None, form: Form) -> Dialog:
-    """Return the dialog that changes a fence device, or that creates one if `present` is None."""
-    name = present.name if present else form.get("name", "").strip()
-    agent = form.get("agent", present.agent if present else "").strip()
-    action = form.get("action", present.action if present else "")
-    typed = {node: form.get(PLUG + node, present.plugs.get(node, "") if present else "").strip() for node in nodes}
-    text = form.get("parameters", shlex.join(_pairs(present.parameters if present else {})))
+def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | None, form: Form) -> Dialog:
+    """Return the dialog that changes a fence device, or that creates one if `current` is None."""
+    name = current.name if current else form.get("name", "").strip()
+    agent = form.get("agent", current.agent if current else "").strip()
+    action = form.get("action", current.action if current else "")
+    typed = {node: form.get(PLUG + node, current.plugs.get(node, "") if current else "").strip() for node in nodes}
+    text = form.get("parameters", shlex.join(_pairs(current.parameters if current else {})))
     parameters, problems = _parameters(text)
     needed = {"name": name, "agent": agent, PLUG + next(iter(typed)): any(typed.values())}
     problems += tuple(error("answer_missing", where=field) for field, value in needed.items() if not value)
-    texts, numbers, wrong = _numbers(present, form)
+    texts, numbers, wrong = _numbers(current, form)
     problems += wrong
     secrets = {"password": form["password"]} if form.get("password") else {}
     wanted = NewFenceDevice(
@@ -97,7 +97,7 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
         action="reboot" if action == "reboot" else "off",
     )
     wanted = replace(wanted, **dict[str, Any](numbers))
-    stored = STORED if present and "password" in present.secrets else "is stored encrypted"
+    stored = STORED if current and "password" in current.secrets else "is stored encrypted"
     made = Dialog(
         title="Add a fence device",
         name="",
@@ -111,7 +111,7 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
         section="settings",
         body=wanted,
         fields=(
-            *(() if present else (Field("name", "Name", name),)),
+            *(() if current else (Field("name", "Name", name),)),
             Field("agent", "Fence agent", agent, hint="must be installed on every node", suggestions=_AGENTS),
             Field("parameters", "Parameters", text, hint="such as ip=10.0.0.12 username=admin", is_long=True),
             Field("password", "Password", secrets.get("password", ""), hint=stored, is_secret=True),
@@ -135,24 +135,24 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
         problems=problems,
         role="administrator",
     )
-    return made if present is None else _as_change(made, present, wanted)
+    return made if current is None else _as_change(made, current, wanted)
 
 
-def _as_change(made: Dialog, present: FenceDeviceView, wanted: NewFenceDevice) -> Dialog:
-    removed = [name for name in present.parameters if name not in wanted.parameters]
+def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -> Dialog:
+    removed = [name for name in current.parameters if name not in wanted.parameters]
     return replace(
         made,
         title="Change fence device {}",
-        name=present.name,
+        name=current.name,
         method="PATCH",
-        path=f"/v1/fence/{quote(present.name, safe='')}",
+        path=f"/v1/fence/{quote(current.name, safe='')}",
         command=_command(
             "set",
             replace(wanted, action="off"),
-            *(("--agent", wanted.agent) if wanted.agent != present.agent else ()),
-            *(_options("--node", wanted.plugs) if wanted.plugs != present.plugs else ()),
-            *(("--action", wanted.action) if wanted.action != present.action else ()),
-            *_changed(wanted, present),
+            *(("--agent", wanted.agent) if wanted.agent != current.agent else ()),
+            *(_options("--node", wanted.plugs) if wanted.plugs != current.plugs else ()),
+            *(("--action", wanted.action) if wanted.action != current.action else ()),
+            *_changed(wanted, current),
             *_options("--set", dict.fromkeys(removed, "")),
         ),
         body=FenceChange(
@@ -169,11 +169,11 @@ def _as_change(made: Dialog, present: FenceDeviceView, wanted: NewFenceDevice) -
     )
 
 
-def _numbers(present: FenceDeviceView | None, form: Form) -> tuple[dict[str, str], dict[str, int], tuple[Problem, ...]]:
+def _numbers(current: FenceDeviceView | None, form: Form) -> tuple[dict[str, str], dict[str, int], tuple[Problem, ...]]:
     """Return the text and value of each numeric setting, and the problems. An empty field means the default."""
     texts, numbers, problems = dict[str, str](), dict[str, int](), list[Problem]()
     for one in _NUMBERS:
-        shown = one.text(present) if present and one.text(present) != one.text(_USUAL) else ""
+        shown = one.text(current) if current and one.text(current) != one.text(_USUAL) else ""
         text = texts[one.name] = form.get(one.name, shown).strip()
         value = read_amount(text, one.unit, bare="s") if one.unit else read_value("integer", text)
         if isinstance(value, int):

@@ -91,8 +91,8 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
 
 def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, form: Form) -> Dialog:
     """Return the dialog that changes a receiver. An empty secret field keeps the stored secret."""
-    present = NewAlertReceiver(name=receiver.name, **{name: getattr(receiver, name) for name in _SETTINGS})
-    wanted = _typed(form, present)
+    current = NewAlertReceiver(name=receiver.name, **{name: getattr(receiver, name) for name in _SETTINGS})
+    wanted = _typed(form, current)
     return Dialog(
         title="Change receiver {}",
         name=receiver.name,
@@ -100,7 +100,7 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
         path=path,
         here=here,
         back="/alerts",
-        command=shlex.join(("quorate", "alert", "set", receiver.name, *_options(wanted, present))),
+        command=shlex.join(("quorate", "alert", "set", receiver.name, *_options(wanted, current))),
         section="settings",
         body=AlertReceiverChange(secrets=dict(wanted.secrets), **{name: getattr(wanted, name) for name in _SETTINGS}),
         fields=_fields(wanted, receiver.secrets),
@@ -108,22 +108,22 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
     )
 
 
-def _typed(form: Form, present: NewAlertReceiver) -> NewAlertReceiver:
+def _typed(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
     """Return the receiver with the form's values applied."""
-    way = next((one for one, _ in _WAYS if one == form.get("way")), present.way)
+    way = next((one for one, _ in _WAYS if one == form.get("way")), current.way)
     return replace(
-        present,
+        current,
         way=way,
-        severity=next((one for one, _ in _SEVERITIES if one == form.get("severity")), present.severity),
+        severity=next((one for one, _ in _SEVERITIES if one == form.get("severity")), current.severity),
         secrets={name: form[name] for name, _ in _SECRETS[way] if form.get(name)},
-        **{name: form.get(name, getattr(present, name)).strip() for name in ("target", "server", "user")},
+        **{name: form.get(name, getattr(current, name)).strip() for name in ("target", "server", "user")},
     )
 
 
-def _options(wanted: NewAlertReceiver, present: NewAlertReceiver) -> Iterator[str]:
-    """Yield the CLI options that turn `present` into `wanted`. The CLI reads each secret from a file."""
+def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[str]:
+    """Yield the CLI options that turn `current` into `wanted`. The CLI reads each secret from a file."""
     for name in _SETTINGS:
-        if getattr(wanted, name) != getattr(present, name):
+        if getattr(wanted, name) != getattr(current, name):
             yield from ("--mode" if name == "way" else f"--{name}", getattr(wanted, name) or "-")
     for name in wanted.secrets:
         yield from ("--secret-file", f"{name}=FILE")

@@ -69,19 +69,19 @@ def change_resource_dialog(
     checks = [one for one in common if one.name.startswith("health_check")]
     texts = typed_settings("resource", checks, form)
     changed = changed_settings("resource", checks, texts)
-    present = resource.properties
+    current = resource.properties
     given = {
         one.name: read_value(one.kind, text)
         for one in _known(chosen)
-        if (text := _text(one, form, present)) != _text(one, {}, present)
+        if (text := _text(one, form, current)) != _text(one, {}, current)
     }
-    own_text = form.get("node_values", _node_text(present))
-    given |= _changed_node_values(chosen, own_text, present)
+    own_text = form.get("node_values", _node_text(current))
+    given |= _changed_node_values(chosen, own_text, current)
     needs = form.get("depends_on", resource.depends_on)
     owners = tuple(filter(None, (name.strip() for name in _owners(resource, form).split(","))))
     depends = ("--depends-on", needs) if needs != resource.depends_on else ()
     only_on = [word for name in owners for word in ("--possible-owner", name)]
-    fields = _fields(chosen, form, present)
+    fields = _fields(chosen, form, current)
     changes_owners = owners != resource.possible_owners
     words = (
         "quorate",
@@ -119,12 +119,12 @@ def change_resource_dialog(
     )
 
 
-def _node_text(present: Mapping[str, PropertyValue]) -> str:
-    return shlex.join(f"{key}={shown_value(value)}" for key, value in sorted(present.items()) if AT in key)
+def _node_text(current: Mapping[str, PropertyValue]) -> str:
+    return shlex.join(f"{key}={shown_value(value)}" for key, value in sorted(current.items()) if AT in key)
 
 
 def _changed_node_values(
-    chosen: TypeView | None, text: str, present: Mapping[str, PropertyValue]
+    chosen: TypeView | None, text: str, current: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
     """Return the per-node values in `text` that differ from the current ones. None removes a value."""
     try:
@@ -132,12 +132,12 @@ def _changed_node_values(
     except ValueError:  # the user is still typing a quoted value
         words = text.split()
     typed = {key: value for key, _, value in (word.partition("=") for word in words)}
-    former = {key: shown_value(value) for key, value in present.items() if AT in key}
+    previous = {key: shown_value(value) for key, value in current.items() if AT in key}
     kinds = {one.name: one.kind for one in _known(chosen)}
     return {
         key if AT in key else key + AT: read_value(kinds.get(property_of(key), ""), typed.get(key, ""))
-        for key in former | typed
-        if typed.get(key) != former.get(key)
+        for key in previous | typed
+        if typed.get(key) != previous.get(key)
     }
 
 
@@ -151,28 +151,28 @@ def _known(chosen: TypeView | None) -> list[TypePropertyView]:
     return sorted(found, key=lambda one: not one.required)
 
 
-def _text(one: TypePropertyView, form: Form, present: Mapping[str, PropertyValue]) -> str:
-    return form.get(SETTING + one.name, shown_value(present.get(one.name), one.unit))
+def _text(one: TypePropertyView, form: Form, current: Mapping[str, PropertyValue]) -> str:
+    return form.get(SETTING + one.name, shown_value(current.get(one.name), one.unit))
 
 
-def _given(chosen: TypeView | None, form: Form, present: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+def _given(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return the value of each setting. None stands for the default."""
-    return {one.name: read_value(one.kind, _text(one, form, present)) for one in _known(chosen)}
+    return {one.name: read_value(one.kind, _text(one, form, current)) for one in _known(chosen)}
 
 
 def _options(given: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     return tuple(word for key, value in given.items() for word in ("--set", f"{key}={shown_value(value)}"))
 
 
-def _fields(chosen: TypeView | None, form: Form, present: Mapping[str, PropertyValue]) -> tuple[Field, ...]:
+def _fields(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]) -> tuple[Field, ...]:
     made = []
     for one in _known(chosen):
         choices = one.choices or (("yes", "no") if one.kind == "boolean" else ())
         default = "needed" if one.required else f"default: {shown_value(one.default, one.unit) or 'none'}"
         values = (("", "default"), *((value, value) for value in choices)) if choices else ()
         commas = "; commas separate the entries" if one.kind == "strings" else ""
-        text, hint = _text(one, form, present), f"{one.words}{commas}; {default}"
+        text, hint = _text(one, form, current), f"{one.words}{commas}; {default}"
         is_long = one.name.startswith("command") or one.kind == "strings"
-        section = NEEDED if one.required or present.get(one.name, one.default) != one.default else FURTHER
+        section = NEEDED if one.required or current.get(one.name, one.default) != one.default else FURTHER
         made.append(Field(SETTING + one.name, label(one.name), text, values, hint, is_long=is_long, section=section))
     return tuple(made)

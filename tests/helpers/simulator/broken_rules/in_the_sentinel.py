@@ -110,15 +110,15 @@ class FirstContactReplaces(PeerSessions):
     ) -> Receipt:
         if envelope.session in self._replaced:
             return Receipt(proves_peer_alive=False, answer=False)
-        present = self.current(node)
-        first = envelope.to_session == 0 and envelope.session != present
+        current = self.current(node)
+        first = envelope.to_session == 0 and envelope.session != current
         if first:
             envelope = envelope._replace(to_session=self.own, echo_sent_at=now)
         receipt = super().heartbeat(
             envelope, node, SenderIdentity(sender_identity.incarnation, ""), sent_at, network, now, limit_s
         )
-        if self.current(node) != present:
-            self._replaced.add(present)
+        if self.current(node) != current:
+            self._replaced.add(current)
         return receipt._replace(proves_peer_alive=receipt.proves_peer_alive and not first)
 
 

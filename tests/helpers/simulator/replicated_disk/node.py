@@ -170,14 +170,14 @@ class Node:
         position = await self.disk.position() if self._sealed or self._is_complete else None
         fits = await self.disk.fits() if self._step is not None or position is None else True
         await self.reach_database()
-        former = self.database.facts.get(self.number, ReplicaFact(incarnation=""))
+        previous = self.database.facts.get(self.number, ReplicaFact(incarnation=""))
         order = position.order if position is not None else ()
         self.database.facts[self.number] = fact = ReplicaFact(
             incarnation=str(self.incarnation),
             number=self._sealed,
             data="data",
             position=order,
-            highest=max(order, former.highest),
+            highest=max(order, previous.highest),
             complete=self._is_complete and (position is not None or fits),
             is_exact=position is not None,
             fits=fits,
@@ -186,9 +186,9 @@ class Node:
             self.database.stopped = seen.number
         return fact
 
-    async def _write(self, seen: Assignment, former: ReplicationRecord, record: ReplicationRecord) -> None:
+    async def _write(self, seen: Assignment, previous: ReplicationRecord, record: ReplicationRecord) -> None:
         await self.reach_database()
-        if (self.database.assignment, self.database.record) != (seen, former):
+        if (self.database.assignment, self.database.record) != (seen, previous):
             raise NotStored("a guard has failed")
         self.database.record = record
 

@@ -23,14 +23,14 @@ class AcceptedLoss:
         now = records.assignment
         if now.phase != "choose" or now.number == self.number:
             return
-        former = [nodes[node] for node in {one.primary for one in records.replication.durability}]
+        previous = [nodes[node] for node in {one.primary for one in records.replication.durability}]
         if self._broken is Broken.PROOF_FOR_THE_OWNER_ALONE:
-            former = [nodes[now.owner]]
+            previous = [nodes[now.owner]]
         if self._broken is Broken.ACCEPTED_WITHOUT_PROOF:
-            former = []
-        if any(node.up and node.disk.number < now.number for node in former):
+            previous = []
+        if any(node.up and node.disk.number < now.number for node in previous):
             return
-        for node in former:
+        for node in previous:
             if not node.up:
                 node.ended = max(node.ended, now.number)  # its former incarnation never runs again
         self.number, self._changes = now.number, frozenset(acknowledged)

@@ -56,10 +56,10 @@ class AdoptingDatabase(ReplicatedDatabase):
         if not record.data:
             return
         if self.fault is not BrokenAdoption.WHILE_RUNNING:
-            former = [self.nodes[one] for one in {records.assignment.owner, *(o.primary for o in record.durability)}]
-            if any(one.up and (one.hangs or one.number in self.cut) for one in former):
+            previous = [self.nodes[one] for one in {records.assignment.owner, *(o.primary for o in record.durability)}]
+            if any(one.up and (one.hangs or one.number in self.cut) for one in previous):
                 return
-            for one in former:
+            for one in previous:
                 one.primary = None
         made = with_adoption(record, Adoption(node=node.number), self.nodes, records.facts.values())
         source = self.chance.choice(list(self.nodes.values())).disk.log

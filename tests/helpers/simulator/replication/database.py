@@ -55,12 +55,12 @@ class ReplicatedDatabase:
         self.late: list[Write] = []
         self.messages: list[tuple[Primary, int, int]] = []
         self.acknowledged: set[int] = set()
-        self.present: Primary | None = None
+        self.current: Primary | None = None
         """The newest primary."""
         self.accepted = AcceptedLoss(broken)
         self.acceptable = AcceptableLoss() if self.chance.random() < 0.2 else None
         """None if the setting `acceptable_loss` is `none`."""
-        self._former = self.records
+        self._previous = self.records
         """The records as they were before the newest assignment."""
         self.counts: Counter[str] = Counter()
         self._ids = count(1)
@@ -101,8 +101,8 @@ class ReplicatedDatabase:
                 self.write(node)
         if len(self.acknowledged) == before and not self.counts["disk put back"]:
             raise Broke(f"no primary works although everything is whole again: {self.records}")
-        if self.present is not None and self._policy_changes_at is not None and not self.counts["disk put back"]:
-            self.policies.check_end(self.present, self.nodes)
+        if self.current is not None and self._policy_changes_at is not None and not self.counts["disk put back"]:
+            self.policies.check_end(self.current, self.nodes)
 
     def _event(self) -> None:
         node = self.nodes[self.chance.choice(list(self.nodes))]
@@ -168,7 +168,7 @@ class ReplicatedDatabase:
         """Restart the replica and the service of a node. The new service has not read the newest assignment yet."""
         self.end_processes(node)
         if not self.counts["disk put back"]:  # such a disk has an older seal, too
-            node.view, node.answered = self._former, 0
+            node.view, node.answered = self._previous, 0
             self.step(node)
 
     # ---------------------------------------------------------------- the cluster database
@@ -189,7 +189,7 @@ class ReplicatedDatabase:
         records = revised(self.records, write)
         if records is None:
             return False
-        self._former = self.records if "assignment" in write[1] else self._former
+        self._previous = self.records if "assignment" in write[1] else self._previous
         self.records = records
         if "assignment" in write[1] and self.acceptable is not None:
             owner = self.nodes[records.assignment.owner]
@@ -232,7 +232,7 @@ class ReplicatedDatabase:
 
     def coordinate(self, *, lost: bool) -> None:
         """Let the coordinator do the next thing. `lost` is True if it believes that the owner is lost."""
-        view, now, self._rules.policy = self.reader, self.reader.assignment, self.policies.present
+        view, now, self._rules.policy = self.reader, self.reader.assignment, self.policies.current
         if now.phase == "run":
             owner = self.nodes[now.owner]
             if lost or not owner.up or now.number <= owner.ended:
@@ -390,13 +390,13 @@ class ReplicatedDatabase:
         in_force = InForce(setting=record.durability[-1].setting, since=position_of(disk.log))
         node.primary = Primary(node.number, number, record.generation, in_force)
         lost = self.acknowledged - {change.id for change in disk.log}
-        if lost and (self.present is None or number >= self.present.number):
+        if lost and (self.current is None or number >= self.current.number):
             raise Broke(f"node {node.number} became primary without acknowledged changes: {sorted(lost)}")
-        if self.present is None or number >= self.present.number:
-            self.present = node.primary
+        if self.current is None or number >= self.current.number:
+            self.current = node.primary
         self.counts["promoted"] += 1
-        former = [one for one in record.durability if one.primary != node.number]
-        self.counts["another primary"] += bool(former)
+        previous = [one for one in record.durability if one.primary != node.number]
+        self.counts["another primary"] += bool(previous)
 
     def _fact(self, node: Node) -> ReplicaFact:
         disk, known = node.disk, node.view.facts.get(f"{FACT}{node.number}")
@@ -472,11 +472,11 @@ class ReplicatedDatabase:
         if self.acceptable is not None and primary.number < self.acceptable.number:
             self.counts["acknowledged after a loss"] += 1  # the setting allows the loss of these changes, too
             return
-        present = self.present
-        assert present is not None
-        if self.nodes[present.node].disk.log[:until] != log[:until]:
+        current = self.current
+        assert current is not None
+        if self.nodes[current.node].disk.log[:until] != log[:until]:
             raise Broke(f"node {primary.node} acknowledged changes that the present primary lacks")
-        if primary is present and DurabilityRecord(primary=primary.node, setting=setting) not in self._durability():
+        if primary is current and DurabilityRecord(primary=primary.node, setting=setting) not in self._durability():
             raise Broke(f"no record covers the setting of the primary on node {primary.node}")
         self.acknowledged |= {change.id for change in log[primary.acknowledged : until]}
         primary.acknowledged = until
@@ -491,9 +491,9 @@ class ReplicatedDatabase:
         The rules cannot notice the loss of what a replica never reported. The node reads the records again when it
         starts with this disk.
         """
-        former, known = node.old_disk, self.records.facts.get(f"{FACT}{node.number}")
+        previous, known = node.old_disk, self.records.facts.get(f"{FACT}{node.number}")
         node.old_disk = copy(node.disk)
-        if former is None or known is None or known.highest < position_of(node.disk.log):
+        if previous is None or known is None or known.highest < position_of(node.disk.log):
             return
-        node.disk, node.primary, node.follows, node.view = former, None, None, self.records
+        node.disk, node.primary, node.follows, node.view = previous, None, None, self.records
         self.counts["disk put back"] += 1

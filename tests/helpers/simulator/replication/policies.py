@@ -34,7 +34,7 @@ class Policies:
         self._informed: set[int] = set()
 
     @property
-    def present(self) -> Policy:
+    def current(self) -> Policy:
         """Return the policy that is in the cluster database."""
         return self._second if self.has_changed else self.first
 
@@ -98,7 +98,7 @@ class Policies:
 
     def check_end(self, primary: Primary, nodes: Mapping[int, Node]) -> None:
         """Raise Broke if a primary with healthy replicas does not wait for as many of them as the policy says."""
-        policy = self.present
+        policy = self.current
         usual = nodes.keys() - policy.asynchronous - policy.never_primary - {primary.node}
         following = [node for node in usual if nodes[node].follows == (primary.node, primary.number)]
         if primary.in_force.setting.copies != max(policy.required, min(policy.synchronous, len(following))):

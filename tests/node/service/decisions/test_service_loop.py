@@ -113,13 +113,13 @@ def test_final_resource_state_is_written_at_once_and_a_passing_one_later() -> No
 
 def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write() -> None:
     loop = owner_of_a_group()
-    former = GroupFact(
+    previous = GroupFact(
         group="g",
         incarnation="1.a",
         number=3,
         resources={"r": ResourceFact(state="offline", start_ms=900, stop_ms=300)},
     )
-    loop.watched(Position(1, 31), [Change(keys.fact_group(1, "g"), encode(former), 31)])
+    loop.watched(Position(1, 31), [Change(keys.fact_group(1, "g"), encode(previous), 31)])
     loop.step(1.0)
     loop.take()
     loop.host_state("g", "r", "online", "")
@@ -226,19 +226,19 @@ def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None
 def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database() -> None:
     """Found in the lab: a service restarted while the database was blocked. It sent *not up*, and a group ended."""
     other = Peer(1, "1.a")
-    former = Order(
+    previous = Order(
         serial=7, incarnation="2.a", up=True, epoch=3, coordinator=2, acknowledge=(other,), required=(other,),
         votes_block=True, watched=(other,), unsettled=(Unsettled("declaration", Peer(3, "3.a"), 3, "member/3", 9),),
     )  # fmt: skip
     loop = new_service()
     sentinel = Lease(2, FAST, now=0.0)
-    sentinel.follow(former, 0.0)
-    loop.report(replace(REPORT, serial=7, lease_until=1.5, acting=True, order=former))
+    sentinel.follow(previous, 0.0)
+    loop.report(replace(REPORT, serial=7, lease_until=1.5, acting=True, order=previous))
     loop.step(1.0)
     for output in loop.take():
         assert isinstance(output, Order), "nothing can be asked of a store that was never read"
         sentinel.follow(output, 1.0)
-    assert sentinel.order == former
+    assert sentinel.order == previous
     assert sentinel.acknowledged(Acknowledgement(other, Peer(2, "2.a"), 3, 0.9), 1.0) == (
         LeaseMoved("2.a", 0.9 + FAST.lease_s, FAST.ending_s),
     )

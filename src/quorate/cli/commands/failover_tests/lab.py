@@ -168,8 +168,8 @@ def down(name: str) -> None:
     Example:
       quorate lab down
     """
-    present = clear(default_directory(name))
-    say(f"lab {name} is deleted" if present else f"there was no lab {name}")
+    current = clear(default_directory(name))
+    say(f"lab {name} is deleted" if current else f"there was no lab {name}")
 
 
 @lab.command()
@@ -283,7 +283,7 @@ def disk(name: str, node: str, disks: tuple[str, ...], what: str) -> None:
     found = Lab.find(name)
     if what in {"away", "back"}:
         refuse_options(f"with `{what}`", "disks")
-        found.storage(node, present=what == "back")
+        found.storage(node, available=what == "back")
         return
     for one in required(disks or None, "DISK"):
         found.virtual.set_failing(found.machine(node), one, failing=what == "fail")

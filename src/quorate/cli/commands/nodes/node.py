@@ -186,10 +186,10 @@ def restart(session: Session, name: str) -> None:
     """
     from quorate.schema.objects import NodeView
 
-    former = session.fetch(NodeView, "nodes", name).incarnation
+    previous = session.fetch(NodeView, "nodes", name).incarnation
     changed = session.change("POST", "nodes", name, "restart")
     if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has answered
-        finish_after(session, changed, "restarted", lambda: node_restarted(session, name, former))
+        finish_after(session, changed, "restarted", lambda: node_restarted(session, name, previous))
     session.finish(changed, "restarted", "is restarting; its groups move away first")
 
 

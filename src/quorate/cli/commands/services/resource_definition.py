@@ -184,8 +184,8 @@ def set_properties(
 
     named = tuple(entry for owner in owners for entry in split_names(owner))
     order = tuple(entry for names in after for entry in split_names(names))
-    present = session.fetch(ResourceView, "resources", name)
-    find = finder_of_type(session, present.type)
+    current = session.fetch(ResourceView, "resources", name)
+    find = finder_of_type(session, current.type)
     private, shared = resource_properties(properties, secrets, common, find)
     request = ResourceChange(
         properties=private,
@@ -197,11 +197,11 @@ def set_properties(
     )
     given = {known.name if (known := find(key)) else key: value for key, value in private.items()}
     found: tuple[Problem, ...] = ()
-    places = {f"properties.{property_of(key)}" for key in given if given[key] != present.properties.get(key)}
-    if places and present.type != REPLICATED_DISK:  # the nodes would find that its disks are in use
-        asked = present.possible_owners if request.possible_owners is None else request.possible_owners
+    places = {f"properties.{property_of(key)}" for key in given if given[key] != current.properties.get(key)}
+    if places and current.type != REPLICATED_DISK:  # the nodes would find that its disks are in use
+        asked = current.possible_owners if request.possible_owners is None else request.possible_owners
         question = CanRunRequest(
-            type=present.type, name=present.name, properties=present.properties | given, possible_owners=asked
+            type=current.type, name=current.name, properties=current.properties | given, possible_owners=asked
         )
         # The other values can be in use by the resource itself, as its address is. But a path can become unsafe through
         # another value, such as `user`.

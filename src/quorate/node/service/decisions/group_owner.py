@@ -257,8 +257,8 @@ class GroupOwner:
         Otherwise, only restore how long its resources took to start and to stop.
         """
         written = self._view.facts.get((self.node, run.group))
-        former = (written.record.incarnation, written.record.number) if written is not None else None
-        if written is not None and former == (assignment.incarnation, assignment.number):
+        previous = (written.record.incarnation, written.record.number) if written is not None else None
+        if written is not None and previous == (assignment.incarnation, assignment.number):
             if any(known.state != "offline" for known in written.record.resources.values()):
                 self._begun[run.group] = assignment.number
             run.resume(written.record, now, self._wall_s())

@@ -109,9 +109,9 @@ class ServiceDecisions:
         if self._group_owner.lease_missed and report.lease_until > report.now:
             self._group_owner.lease_missed = False
             self.view.touched_all = True
-        former = self.sentinel_report
-        if former is not None and report.suspended is None and former.suspended is not None:
-            self._replicas.resumed(report.now, former.suspended)
+        previous = self.sentinel_report
+        if previous is not None and report.suspended is None and previous.suspended is not None:
+            self._replicas.resumed(report.now, previous.suspended)
             self.view.touched_all = True
         self.membership.adopt(report)
         if report.order is not None and report.order.incarnation:

@@ -13,7 +13,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.first_data import first_data_obstacle
-from quorate.core.failover.replica_answers import present_facts
+from quorate.core.failover.replica_answers import replica_statuses
 from quorate.core.placement.replicas import has_replica, policy_of, replica_nodes
 from quorate.core.replication.adoption import Adopt, adoption_of, adoption_step, identity
 from quorate.core.replication.durability import Ordered, UseSetting, WriteRecord, next_step, record_for_start
@@ -189,7 +189,7 @@ class Replicas:
             missing = set(state.in_force.setting.members) - followers.keys()
             if now < self._patient_until and not missing.isdisjoint(self._view.authority.up()):
                 return
-            facts, policy = present_facts(self._view, spec.id), policy_of(self._view, spec)
+            facts, policy = replica_statuses(self._view, spec.id), policy_of(self._view, spec)
             needing_copy = {node for node, fact in facts.items() if fact.needs_copy(known.record.data)}
             match next_step(known.record, self._node, state.in_force, followers, ordered, policy, needing_copy):
                 case WriteRecord(record=record):
@@ -277,7 +277,7 @@ class Replicas:
         A replica that is no longer needed is used until the others are in sync.
         """
         # A resync can finish before its node has recorded that. If the primary were lost then, it could not take over.
-        facts = present_facts(self._view, spec.id)
+        facts = replica_statuses(self._view, spec.id)
         unfinished = {*record.incomplete, *(node for node, fact in facts.items() if not fact.complete)}
         complete = {node: position for node, position in state.followers.items() if node not in unfinished}
         needed = replica_nodes(self._view, spec)
@@ -348,10 +348,10 @@ class Replicas:
         early = now - self._reported_at.get(spec.id, 0.0) < REPORT_INTERVAL_S
         if known is not None and early and not asked and known.record.counts == fact.counts:
             details = replace(known.record.details, lags=fact.details.lags, progress=fact.details.progress)
-            former = replace(known.record, position=fact.position, highest=fact.highest, details=details)
-            if former.problem and fact.problem:  # the text can differ at each attempt
-                former = replace(former, problem=fact.problem)
-            if former == fact:
+            previous = replace(known.record, position=fact.position, highest=fact.highest, details=details)
+            if previous.problem and fact.problem:  # the text can differ at each attempt
+                previous = replace(previous, problem=fact.problem)
+            if previous == fact:
                 return None
         self._reported_at[spec.id] = now
         key = keys.fact_replica(self._node, spec.id)

@@ -318,7 +318,7 @@ class Backups:
         return DatabaseJob(
             backups=(choice.backup.shown,),
             archived_s=archived_s,
-            is_former_database=choice.is_former_database,
+            is_former_database=choice.is_previous_database,
             warnings=(*choice.warnings, *["this time is in the future"] * (request.target.time_s > now_s())),
         )
 

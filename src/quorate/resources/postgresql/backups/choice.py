@@ -22,7 +22,7 @@ class Choice(LocalValue, kw_only=True):
 
     backup: Backup
     history: History
-    is_former_database: bool
+    is_previous_database: bool
     is_copy: bool
     """True if the backup belongs to another resource, as in a rehearsal."""
     warnings: tuple[str, ...]
@@ -69,7 +69,7 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
                 is_copy=is_copy,
                 backup=detailed,
                 history=history,
-                is_former_database=database != catalog.databases[-1],
+                is_previous_database=database != catalog.databases[-1],
                 warnings=tuple(warnings),
             )
     raise ResourceFailed("no such backup leads to this timeline; list the backups, and name one with its timeline")

@@ -124,11 +124,11 @@ class Keeper:
     async def _lacks_tablespace(self) -> bool:
         """Return True if a tablespace was created after the last backup. No restore can start from that backup."""
         async with self._one_look:  # all queries share one session
-            present = {*map(int, (await self._ask(TABLESPACES))[0].split())}
-        if not present or not self.backups:
+            current = {*map(int, (await self._ask(TABLESPACES))[0].split())}
+        if not current or not self.backups:
             return False
         detailed = (await self._repository.catalog(self.backups[-1].shown.name)).backups
-        return any(present - one.tablespaces.keys() for one in detailed)
+        return any(current - one.tablespaces.keys() for one in detailed)
 
     async def archive(self, name: str) -> int:
         """Create a named restore point, and archive the WAL up to it. Return its LSN."""

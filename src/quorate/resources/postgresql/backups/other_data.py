@@ -104,9 +104,9 @@ class OtherData:
         finishes the job.
         """
         data = settings.data_folder
-        directory, present = adoption.folder or data, await self.origin(data)
-        if present.number == adoption.number and not await self.on_disk(Path(directory).exists):
-            return present.used_timeline
+        directory, current = adoption.folder or data, await self.origin(data)
+        if current.number == adoption.number and not await self.on_disk(Path(directory).exists):
+            return current.used_timeline
         await self.inspect(settings, directory)
         used = max(adoption.generation, (await self.origin(directory)).used_timeline)
         origin = Origin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)

@@ -125,7 +125,7 @@ class Restores:
         say(f"restoring backup {backup.shown.name}")
         await recovery.copy_files(tablespaces)
         say("applying the archive")
-        must_reach = 0 if choice.is_former_database else request.must_reach or 0
+        must_reach = 0 if choice.is_previous_database else request.must_reach or 0
         done = await recovery.apply_log(request.target, choice.history, must_reach)
         if request.action == "verify":
             say("reading all tables")
