@@ -234,7 +234,7 @@ def arguments() -> argparse.Namespace:
     return options
 
 
-def run(program: Path, options: Sequence[str], limit_s: float) -> tuple[list[Figure], str]:
+def run(program: Path, options: Sequence[str], timeout_s: float) -> tuple[list[Figure], str]:
     """Run one benchmark. Return its figures, and what went wrong: a sentence, and the last lines of its output.
 
     If the benchmark was left out, return its own line about that, which begins with `LEFT_OUT`.
@@ -252,10 +252,10 @@ def run(program: Path, options: Sequence[str], limit_s: float) -> tuple[list[Fig
                 start_new_session=True,  # Ctrl+C reaches only this program, which then ends the benchmark
             )
             try:
-                status = benchmark.wait(limit_s)
+                status = benchmark.wait(timeout_s)
                 problem = "" if status in (0, MISSED) else f"exit status {status}"
             except subprocess.TimeoutExpired:
-                problem = f"stopped after its limit of {limit_s / 60:.3g} min"
+                problem = f"stopped after its limit of {timeout_s / 60:.3g} min"
             finally:
                 end(benchmark)
         figures = [decode(line, Figure, program.name) for line in report.read_bytes().splitlines()]

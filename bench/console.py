@@ -34,7 +34,7 @@ NODES, GROUPS, READERS = sized((64, 1000, 50), (3, 15, 2))
 FIRST_BYTE_MS, COMPLETE_MS, VISIBLE_MS, MEMORY_MB, IDLE_PERCENT, READERS_PERCENT = 150, 1000, 100, 60, 0.5, 10
 SESSION = "a session of this benchmark"
 IDLE_S, READ_S = sized((10.0, 60.0), (0.5, 1.0))
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 def cpu_s(pid: int) -> float:
@@ -167,7 +167,7 @@ async def change_ms(world: NodeInMemory, http: httpx2.AsyncClient, lines: AsyncI
         await run(world, lambda view, context, name=name: group_offline(view, name, context))  # type: ignore[misc]
         while await anext(lines) != "event: changed":
             pass
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while f"stopped {name}" not in (await http.get("/")).text:  # among the latest changes
                 pass
         times.append(1000 * (time.perf_counter() - began_s))

@@ -36,7 +36,7 @@ from quorate.runtime.clock import boot_time_s
 LAB = "bench"
 DISK_MS = 500.0
 ADDRESSES_S = 2.0
-LIMIT_S = 240.0
+TIMEOUT_S = 240.0
 SIZE_BYTES = 320 << 20
 KINDS = ("ext4", "xfs")
 
@@ -159,7 +159,7 @@ def addresses_s(count: int) -> float:
         scenario.allow_repeated_failures()
         lab = scenario.lab
         done = backends.run(
-            lab.backend, lab.machine(1), (sys.executable, "-c", MAKE, str(count)), limit_s=LIMIT_S, capture=True
+            lab.backend, lab.machine(1), (sys.executable, "-c", MAKE, str(count)), timeout_s=TIMEOUT_S, capture=True
         )
         assert done.returncode == 0, done.stderr
         began_s = boot_time_s()

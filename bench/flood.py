@@ -31,7 +31,7 @@ from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_pr
 
 LAB = "flood"
 SLOWDOWN = 1.2
-LIMIT_S = 120.0
+TIMEOUT_S = 120.0
 LEAD_S = sized(8.0, 2.0)
 """The time before each power loss, in which the flood reaches its full strength."""
 
@@ -92,13 +92,13 @@ def flood(lab: Lab) -> Iterator[None]:
 def take_over(scenario: Scenario, *, is_flooded: bool) -> float:
     """Let node2 lose power with the group. Return the outage in ms."""
     lab = scenario.lab
-    scenario.until("three nodes vote", lambda: scenario.all_vote(3), LIMIT_S)
+    scenario.until("three nodes vote", lambda: scenario.all_vote(3), TIMEOUT_S)
     if scenario.owner().name != "node2":
         scenario.cli(1, "group", "move", GROUP, "--to", "node2", "--wait")
     with flood(lab) if is_flooded else contextlib.nullcontext():
         time.sleep(LEAD_S)
         began_s = lab.power_off(2)
-        scenario.until("another node answers", lambda: scenario.answering() not in {"", "node2"}, LIMIT_S)
+        scenario.until("another node answers", lambda: scenario.answering() not in {"", "node2"}, TIMEOUT_S)
         outage_ms = scenario.measure_outage(began_s).outage_ms
     print(f"  {'with' if is_flooded else 'without'} the flood: {outage_ms:.0f} ms", flush=True)
     lab.power_on(2, program=PROGRAM)

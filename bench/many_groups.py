@@ -26,7 +26,7 @@ from quorate.runtime.clock import boot_time_s
 LAB = "bench"
 NODES = 3
 STARTED_S, TAKEN_OVER_S, ASSIGNED_MS = 8.0, 3.0, 1000.0
-LIMIT_S = 240.0
+TIMEOUT_S = 240.0
 
 SEND = """
 import sys
@@ -88,7 +88,7 @@ def measure(scenario: Scenario, groups: int, profile: str, runs: int) -> None:
     times = [take_over(scenario, lost)]
     for _ in range(runs - 1):
         scenario.lab.power_on(2, program=PROGRAM)
-        scenario.until("three nodes vote", lambda: scenario.all_vote(NODES), LIMIT_S)
+        scenario.until("three nodes vote", lambda: scenario.all_vote(NODES), TIMEOUT_S)
         time.sleep(2.0)
         move_back(scenario, groups, lost)
         times.append(take_over(scenario, lost))
@@ -103,7 +103,7 @@ def move_back(scenario: Scenario, groups: int, lost: int) -> None:
     """Give node2 its groups again, and wait until the nodes are calm."""
     began_s = boot_time_s()
     run(scenario, MOVE_BACK, groups)
-    scenario.until("all groups are back", lambda: len(online(scenario, began_s)) >= lost, LIMIT_S)
+    scenario.until("all groups are back", lambda: len(online(scenario, began_s)) >= lost, TIMEOUT_S)
     wait_for_idle_cpu()
 
 
@@ -111,7 +111,7 @@ def take_over(scenario: Scenario, lost: int) -> tuple[float, float, float]:
     """Switch node2 off. Return the seconds of the takeover, and the ms for its declaration and its assignments."""
     off_s = boot_time_s()
     scenario.lab.power_off(2)
-    scenario.until("all are online again", lambda: len(online(scenario, off_s)) >= lost, LIMIT_S)
+    scenario.until("all are online again", lambda: len(online(scenario, off_s)) >= lost, TIMEOUT_S)
     taken_over_s = max(online(scenario, off_s).values()) - off_s
     entries = failover_phases.read(scenario.lab.directory, off_s)
     ends = {"declaration", "takeover"}
@@ -131,7 +131,7 @@ def start(scenario: Scenario, groups: int) -> float:
     """Bring all groups online. Return the seconds until the last one is online."""
     began_s = boot_time_s()
     run(scenario, START, groups)
-    scenario.until("all groups are online", lambda: len(online(scenario, began_s)) >= groups, LIMIT_S)
+    scenario.until("all groups are online", lambda: len(online(scenario, began_s)) >= groups, TIMEOUT_S)
     return max(online(scenario, began_s).values()) - began_s
 
 
@@ -139,7 +139,7 @@ def run(scenario: Scenario, program: str, groups: int) -> None:
     """Run a Python program on the first node."""
     lab = scenario.lab
     words = (sys.executable, "-c", program, str(groups))
-    done = backends.run(lab.backend, lab.machine(1), words, limit_s=LIMIT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(1), words, timeout_s=TIMEOUT_S, capture=True)
     assert done.returncode == 0, done.stderr
 
 

@@ -43,13 +43,13 @@ def settled(world: World, gone: int) -> Callable[[], bool]:
     return look
 
 
-def until(world: World, holds: Callable[[], bool], limit_s: float = 60.0) -> float:
+def until(world: World, holds: Callable[[], bool], timeout_s: float = 60.0) -> float:
     """Run the simulation until `holds` returns True. Return the simulated seconds that this took."""
     began = world.now
     while not holds():
         world.run(until=world.now + LOOK_S)
-        if world.now - began > limit_s:
-            raise SystemExit(f"the simulated cluster is not ready after {limit_s} simulated seconds")
+        if world.now - began > timeout_s:
+            raise SystemExit(f"the simulated cluster is not ready after {timeout_s} simulated seconds")
     return world.now - began
 
 

@@ -71,9 +71,9 @@ def main() -> None:
                 flush=True,
             )
             time.sleep(2.0)
-        limit_ms = PROFILES[options.profile].suspicion_s * 1000 + 200
+        timeout_ms = PROFILES[options.profile].suspicion_s * 1000 + 200
         report_runs(
-            f"next write to the database after the loss of one network [{options.profile}]", found, "ms", limit_ms
+            f"next write to the database after the loss of one network [{options.profile}]", found, "ms", timeout_ms
         )
     finally:
         clear(directory)

@@ -19,7 +19,7 @@ from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import TARGET, Scenario
 
 NODES: Final = ("node1", "node2", "node3")
-LIMIT_S: Final = 120.0
+TIMEOUT_S: Final = 120.0
 
 
 def require(name: str, programs: Sequence[str], packages: str) -> None:
@@ -42,9 +42,9 @@ def machines(name: str) -> Iterator[Scenario]:
         clear(directory)
 
 
-def run(lab: Lab, machine: str, *words: str, limit_s: float = LIMIT_S) -> str:
+def run(lab: Lab, machine: str, *words: str, timeout_s: float = TIMEOUT_S) -> str:
     """Run a command on a machine, and return its output. Raise RuntimeError if the command fails."""
-    done = backends.run(lab.backend, lab.machine(machine), words, limit_s=limit_s, capture=True)
+    done = backends.run(lab.backend, lab.machine(machine), words, timeout_s=timeout_s, capture=True)
     if done.returncode:
         raise RuntimeError(f"`{' '.join(words)}` failed on {machine}: {backends.error_text(done)}")
     return done.stdout
@@ -72,7 +72,7 @@ def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
         time.sleep(0.3)
         pause_at_random(1.0)
         act()
-        scenario.until("the web server answers again", answers_again, LIMIT_S)
+        scenario.until("the web server answers again", answers_again, TIMEOUT_S)
         time.sleep(0.5)
     return outages.longest_ms(outages.read(scenario.record_path))
 
@@ -89,5 +89,5 @@ def first_answer_ms(scenario: Scenario, silence_s: float) -> float:
         scenario.lab.silence()
         time.sleep(silence_s)
         back_ms = 1000 * scenario.lab.heal()
-        scenario.until("the web server answers again", lambda: bool(answers()), LIMIT_S)
+        scenario.until("the web server answers again", lambda: bool(answers()), TIMEOUT_S)
     return min(answers()) - back_ms

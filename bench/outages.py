@@ -55,7 +55,7 @@ class Bench:
         for machine in lab.plan.node_machines:
             if lab.backend.is_on(machine):
                 words = python_module("real_nodes.store_leader")
-                done = backends.run(lab.backend, machine, words, limit_s=10.0, capture=True)
+                done = backends.run(lab.backend, machine, words, timeout_s=10.0, capture=True)
                 if done.stdout.strip():
                     return done.stdout.strip()
         return ""

@@ -32,7 +32,7 @@ from typing import Final
 import idle
 import writes
 from figures import report, report_runs, sized
-from other_clusters import LIMIT_S, NODES, first_answer_ms, machines, outage_ms, require, run, start
+from other_clusters import NODES, TIMEOUT_S, first_answer_ms, machines, outage_ms, require, run, start
 from quorate.lab import backends
 from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_DIRECTORY, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, GROUP, PORT, WEB_SERVER, Scenario
@@ -40,7 +40,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 from server_start import server_start_ms
 
 LAB: Final = "bench-pacemaker"
-GROUPS_LIMIT_S: Final = 600.0
+GROUPS_TIMEOUT_S: Final = 600.0
 
 COROSYNC: Final = """
 totem {{
@@ -226,7 +226,7 @@ class Pacemaker:
     # ---------------------------------------------------------------- commands
 
     def _run(self, *words: str) -> str:
-        return run(self._lab, NODES[0], *words, limit_s=GROUPS_LIMIT_S)
+        return run(self._lab, NODES[0], *words, timeout_s=GROUPS_TIMEOUT_S)
 
     def _add(self, configuration: str) -> None:
         """Add objects to the configuration, and wait until Pacemaker has nothing left to do."""
@@ -259,7 +259,7 @@ class Pacemaker:
         return [node.attrib["name"] for node in online if node.get("pending") == "false"]
 
     def _until_all_online(self) -> None:
-        self._scenario.until("three nodes are online", lambda: len(self._nodes()) == len(NODES), LIMIT_S)
+        self._scenario.until("three nodes are online", lambda: len(self._nodes()) == len(NODES), TIMEOUT_S)
 
     def _dummies(self, node: str) -> int:
         """Return how many Dummy resources run on a node. To count their files disturbs Pacemaker less than to ask."""
@@ -267,7 +267,7 @@ class Pacemaker:
         return len(list(Path(f"/proc/{init_process}/root/run").glob("Dummy-*.state")))
 
     def _until_dummies_run(self, count: int, nodes: list[str]) -> None:
-        self._scenario.until("all resources run", lambda: sum(map(self._dummies, nodes)) == count, GROUPS_LIMIT_S)
+        self._scenario.until("all resources run", lambda: sum(map(self._dummies, nodes)) == count, GROUPS_TIMEOUT_S)
 
 
 def write_on_node(count: int) -> None:

@@ -52,7 +52,7 @@ everything."""
 START_MS: Final = 2500.0
 """Time for host and service to start again on a busy machine, and to bring the resources online."""
 UNFAILED_MS: Final = 150.0
-BACK_LIMIT_S: Final = 30.0
+BACK_TIMEOUT_S: Final = 30.0
 
 Hurt = tuple[str, str]
 """The role of a process, and the fault: `kill` or `stop`."""
@@ -141,7 +141,7 @@ class Soak:
 
     def place(self) -> dict[str, str]:
         """Make sure that owner and coordinator are different nodes. Return the name of the node for each kind."""
-        self.scenario.until("the cluster is whole", self.is_whole, BACK_LIMIT_S)
+        self.scenario.until("the cluster is whole", self.is_whole, BACK_TIMEOUT_S)
         names = [machine.name for machine in self.lab.plan.node_machines]
         if len(names) == 2:
             holder = str(self.scenario.ask("quorum", "show")["holder"])
@@ -169,7 +169,7 @@ class Soak:
             if any(how == "stop" for _, how in hurt):
                 self.lab.unfreeze(node)
             try:
-                self.scenario.until(f"{node} is back", self.is_whole, BACK_LIMIT_S)
+                self.scenario.until(f"{node} is back", self.is_whole, BACK_TIMEOUT_S)
             except LabError as problem:
                 broken.append(str(problem))
             back_s = boot_time_s() - began_s - self.hold_s

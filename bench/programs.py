@@ -32,7 +32,7 @@ from quorate.wire.host_channel import Online, Open, ReportedState, State, encode
 
 LAB = "programs"
 NODES = 3
-LIMIT_S = 120.0
+TIMEOUT_S = 120.0
 TARGETS = {
     "start of all": (10.0, "s"),
     "memory of each": (1.5, "MB"),
@@ -123,9 +123,9 @@ def measure(lab: Lab, programs: int) -> None:
     ]
     starts = [json.loads(process.stdout.readline()) for process in running if process.stdout is not None]
     figures = [max(values) for values in zip(*starts, strict=True)]
-    figures += json.loads(running[0].communicate("go on\n", timeout=LIMIT_S)[0])
+    figures += json.loads(running[0].communicate("go on\n", timeout=TIMEOUT_S)[0])
     for process in running[1:]:
-        process.communicate(timeout=LIMIT_S)
+        process.communicate(timeout=TIMEOUT_S)
     figures.append(cpu_percent())
     for (what, (target, unit)), value in zip(TARGETS.items(), figures, strict=True):
         report(f"{programs} programs: {what}", value, unit, target)
@@ -150,7 +150,7 @@ def cpu_percent() -> float:
 
 def connection(path: Path) -> socket.socket:
     """Connect to the resource host as soon as it listens."""
-    deadline_s = time.monotonic() + LIMIT_S
+    deadline_s = time.monotonic() + TIMEOUT_S
     while True:
         service = socket.socket(socket.AF_UNIX)
         try:
@@ -171,7 +171,7 @@ def start_programs(service: socket.socket) -> None:
     for number in range(MONITORED):
         name = f"r{number}"
         service.sendall(encode(Open(name, "generic_application", name, properties)) + encode(Online(name, 1)))
-    service.settimeout(LIMIT_S)
+    service.settimeout(TIMEOUT_S)
     while len(online) < MONITORED:
         for told in decoder.feed(service.recv(1 << 16)):
             if isinstance(told, State) and told.state is ReportedState.ONLINE:

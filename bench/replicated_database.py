@@ -36,7 +36,7 @@ from quorate.runtime.overriding import override
 
 LAB: Final = "bench-database"
 ADDRESS: Final = "10.77.9.100"
-LIMIT_S: Final = 60.0
+TIMEOUT_S: Final = 60.0
 POWER_MS: Final = {"default": 3000, "fast": 1600}
 MOVE_MS: Final = 500
 CRASH_MS: Final = 1000
@@ -118,7 +118,7 @@ class Database(ABC):
             began_s = boot_time_s()
             act()
             acted_s = boot_time_s()  # `act` can take more than a second to find the primary
-            self._scenario.until("commits are acknowledged again", lambda: self._works_since(acted_s), LIMIT_S)
+            self._scenario.until("commits are acknowledged again", lambda: self._works_since(acted_s), TIMEOUT_S)
             time.sleep(1.0)
         return 1000 * database_prober.longest_pause_s(database_prober.read(self._record), began_s)
 
@@ -133,13 +133,13 @@ class Database(ABC):
     def _create_table(self) -> None:
         statement = "CREATE TABLE IF NOT EXISTS written (number bigint PRIMARY KEY); "
         statement += "CREATE TABLE IF NOT EXISTS report AS SELECT 1 AS number; SELECT 'created'"
-        self._scenario.until("the table is created", lambda: "created" in self._query(statement), LIMIT_S)
+        self._scenario.until("the table is created", lambda: "created" in self._query(statement), TIMEOUT_S)
 
     def _query(self, statement: str) -> str:
         lab = self._scenario.lab
         source = f"host={self._hosts} user=postgres connect_timeout=5 target_session_attrs=read-write"
         words = (f"{PROGRAMS}/psql", "-XAtq", "-d", source, "-c", statement)
-        return backends.run(lab.backend, lab.machine("client"), words, limit_s=LIMIT_S, capture=True).stdout
+        return backends.run(lab.backend, lab.machine("client"), words, timeout_s=TIMEOUT_S, capture=True).stdout
 
     @abstractmethod
     def _owner(self) -> str:
@@ -202,7 +202,7 @@ class Quorate(Database):
             )
             self._scenario.cli(1, "resource", "set", "postgres", rules)
             loaded = "SELECT 'loaded' FROM pg_hba_file_rules WHERE user_name = '{nobody}'"
-            self._scenario.until("the primary has the new line", lambda: "loaded" in self._query(loaded), LIMIT_S)
+            self._scenario.until("the primary has the new line", lambda: "loaded" in self._query(loaded), TIMEOUT_S)
             time.sleep(1.0)
             ended = before - set(self._query(sessions).split())
         assert len(before) == database_prober.CLIENTS
@@ -224,9 +224,9 @@ class Quorate(Database):
 
     @override
     def _until_whole(self) -> None:
-        self._scenario.until("three nodes vote", lambda: self._scenario.all_vote(3), LIMIT_S)
+        self._scenario.until("three nodes vote", lambda: self._scenario.all_vote(3), TIMEOUT_S)
         question = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
-        self._scenario.until("two replicas follow", lambda: self._query(question).strip() == "2", LIMIT_S)
+        self._scenario.until("two replicas follow", lambda: self._query(question).strip() == "2", TIMEOUT_S)
         time.sleep(2.0)
 
 

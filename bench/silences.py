@@ -19,7 +19,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, until
 
 import many_groups
 from figures import exit_status, report, sized
-from other_clusters import LIMIT_S, NODES, first_answer_ms
+from other_clusters import NODES, TIMEOUT_S, first_answer_ms
 from quorate.files.control_groups import cgroup_directory_of, is_frozen
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_directory
@@ -95,7 +95,7 @@ def long_lease(cluster: Cluster) -> None:
     stalled = len(cluster.owners_since(began_s))
     report(f"a node stands still for {STALL_S} s, with a lease of {LONG_LEASE_S} s", stalled, "groups moved", 0)
     scenario.cli(1, "cluster", "set", "lease_ms=0")
-    until("the leases are short again", lambda: max(left_s()) <= cluster.timings.lease_s, LIMIT_S)
+    until("the leases are short again", lambda: max(left_s()) <= cluster.timings.lease_s, TIMEOUT_S)
     time.sleep(3.0)
     changed = len(cluster.owners_since(began_s)) - stalled
     report(f"from {lab.plan.profile} to a lease of {LONG_LEASE_S} s and back", changed, "groups stopped or moved", 0)

@@ -22,7 +22,7 @@ from real_nodes.overload import NodeLogs
 
 import idle
 from figures import exit_status, report, report_runs, sized
-from other_clusters import LIMIT_S, outage_ms
+from other_clusters import TIMEOUT_S, outage_ms
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
@@ -45,7 +45,7 @@ def until_whole(scenario: Scenario) -> dict[str, Any]:
         has_votes = len(status["store"]["voters_up"]) == min(MAX_VOTERS, max(3, nodes - 1))
         return has_votes and all(node["state"] == "up" for node in status["nodes"])
 
-    scenario.until("all nodes are up", is_whole, LIMIT_S)
+    scenario.until("all nodes are up", is_whole, TIMEOUT_S)
     time.sleep(CALMING_S)
     wait_for_idle_cpu()
     return status
@@ -120,7 +120,7 @@ def measure(nodes: int, runs: int | None, seconds: float) -> float:
         if profile != "default":
             until_whole(scenario)
             scenario.cli(1, "cluster", "set", "profile=default")
-            scenario.until("the profile has changed", lambda: has_default_profile(scenario), 2 * LIMIT_S)
+            scenario.until("the profile has changed", lambda: has_default_profile(scenario), 2 * TIMEOUT_S)
         until_whole(scenario)
         time.sleep(2 * CALMING_S)
         percent = idle_percent(scenario, f"node{nodes}", seconds)

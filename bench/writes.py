@@ -41,7 +41,7 @@ ON_NODE = "--on-node"
 TARGET = 2.0
 """How many times longer than the raw write the change may take."""
 TURNS = 5
-LIMIT_S = 120.0
+TIMEOUT_S = 120.0
 
 
 class LocalConnection(http.client.HTTPConnection):
@@ -126,7 +126,7 @@ def main() -> None:
         scenario.cli(1, "group", "create", GROUP)
         words = (sys.executable, __file__, ON_NODE, str(options.writes))
         lab = scenario.lab
-        done = backends.run(lab.backend, lab.machine(1), words, limit_s=LIMIT_S, capture=True)
+        done = backends.run(lab.backend, lab.machine(1), words, timeout_s=TIMEOUT_S, capture=True)
         assert done.returncode == 0, done.stderr
     finally:
         clear(directory)

@@ -38,14 +38,14 @@ TOOLS: Final = {
 """The packages of conda-forge for each tool. The build uses the first one, and the soak the others."""
 SUITE: Final = "testing"
 """The stable releases of Debian have no etcd from which the step to 3.6 is possible."""
-LIMIT_S: Final = 600
+TIMEOUT_S: Final = 600
 LOCK: Final = HERE / f"locks/{platform.machine()}.json"
 
 
 def run(*words: str | Path) -> str:
     """Return the output of a program. End this program with its errors if it fails."""
     try:
-        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=LIMIT_S)
+        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
     except FileNotFoundError:
         sys.exit(f"{words[0]} is missing; the package can only be built on Debian")
     if done.returncode:

@@ -178,7 +178,7 @@ async def test_huge_output_of_a_command_is_not_kept(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("greeting", "limit_s", "words"),
+    ("greeting", "timeout_s", "words"),
     [
         (dripping(b"220 "), 0.3, "no complete response within 0.3 s"),
         (flooding(b"", b"220-hello\r\n" * 1000), 25.0, "the response is larger than 65536 bytes"),
@@ -186,9 +186,9 @@ async def test_huge_output_of_a_command_is_not_kept(tmp_path: Path) -> None:
     ids=["drips", "floods"],
 )
 async def test_mail_server_that_never_finishes_its_answer_is_left(
-    greeting: Iterable[bytes], limit_s: float, words: str, monkeypatch: pytest.MonkeyPatch
+    greeting: Iterable[bytes], timeout_s: float, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(alerts, "LIMIT_S", limit_s)
+    monkeypatch.setattr(alerts, "TIMEOUT_S", timeout_s)
     with UnfriendlyServer(lambda: greeting, speaks_first=True) as server:
         receiver = AlertReceiver(name="ops", way="mail", target="ops@example.org", server=server.address)
         assert words in await RealAlertSender().send(receiver, {}, MESSAGE)

@@ -157,16 +157,16 @@ def test_credentials_file_that_is_not_utf_8_is_reported(path: Path) -> None:
 
 def test_light_witness_opens_for_share_s3_and_azure(path: Path, tmp_path: Path) -> None:
     nowhere = tmp_path / "nowhere.toml"
-    assert isinstance(open_light_witness("share", "/mnt", "c-1", credentials=nowhere, limit_s=1.0), Share)
+    assert isinstance(open_light_witness("share", "/mnt", "c-1", credentials=nowhere, timeout_s=1.0), Share)
     address = "s3://witnesses?region=eu-central-1"
-    assert isinstance(open_light_witness("s3", address, "c-1", credentials=path, limit_s=1.0), Objects)
+    assert isinstance(open_light_witness("s3", address, "c-1", credentials=path, timeout_s=1.0), Objects)
     address = "azure://witnesses?account=contoso"
-    assert isinstance(open_light_witness("azure", address, "c-1", credentials=path, limit_s=1.0), Objects)
+    assert isinstance(open_light_witness("azure", address, "c-1", credentials=path, timeout_s=1.0), Objects)
 
 
 def test_errors_of_address_and_credentials_are_reported_together(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
-        open_light_witness("s3", "s3://W", "c-1", credentials=tmp_path / "nowhere.toml", limit_s=1.0)
+        open_light_witness("s3", "s3://W", "c-1", credentials=tmp_path / "nowhere.toml", timeout_s=1.0)
     assert [p.code for p in caught.value.problems] == [
         "light_address_bucket",
         "light_address_region_missing",

@@ -13,7 +13,7 @@ import pytest
 from quorate.adapters.scsi.disks import NotReservable, multipath_paths
 from quorate.adapters.scsi.multipathd import Multipathd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 def described(directory: Path, files: dict[str, str]) -> Path:
@@ -57,9 +57,9 @@ def answer(server: socket.socket, *answers: bytes) -> list[bytes]:
 @pytest.mark.root
 def test_only_a_path_that_quorate_has_disabled_is_enabled_also_by_a_later_process(tmp_path: Path) -> None:
     address = f"\0quorate-test-multipathd-{os.getpid()}"
-    first, later = (Multipathd(LIMIT_S, address, tmp_path / "notes") for _ in range(2))
+    first, later = (Multipathd(TIMEOUT_S, address, tmp_path / "notes") for _ in range(2))
     with socket.socket(socket.AF_UNIX) as server, ThreadPoolExecutor(1) as pool:
-        server.settimeout(LIMIT_S)
+        server.settimeout(TIMEOUT_S)
         server.bind(address)
         server.listen()
         asked = pool.submit(answer, server, b"ok\n", b"timeout\n", b"ok\n")

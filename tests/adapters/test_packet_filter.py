@@ -25,7 +25,7 @@ from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.kernel.packet_filter import AddressGuard, GuardMissing, Isolation
 
 PORT = 7777
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 TICKS_S = 0.05
 """The kernel counts time in ticks."""
 __all__ = ["cable"]
@@ -116,9 +116,9 @@ def test_protected_address_stops_answering_when_the_lease_is_not_renewed(cable: 
         let_lease_expire(guard, owner, ADDRESS, client.own)
         assert not answers(asking)
         assert who_has(client) is None, "the kernel must not answer for it either"
-        assert answers(free_asking, LIMIT_S), "what is not guarded goes on"
+        assert answers(free_asking, TIMEOUT_S), "what is not guarded goes on"
         guard.renew(60_000)
-        assert answers(asking, LIMIT_S)
+        assert answers(asking, TIMEOUT_S)
         guard.revoke()
         assert not answers(asking)
     finally:
@@ -149,12 +149,12 @@ def test_hundred_renewals_of_the_lease_lose_no_packet(cable: tuple[Namespace, Na
         stop.set()
 
     try:
-        assert answers(asking, LIMIT_S)
+        assert answers(asking, TIMEOUT_S)
         renewing = threading.Thread(target=renew)
         renewing.start()
         while not stop.is_set():
             sent += 1
-            assert answers(asking, LIMIT_S), f"packet {sent} was lost"
+            assert answers(asking, TIMEOUT_S), f"packet {sent} was lost"
         renewing.join()
     finally:
         stop.set()
@@ -201,7 +201,7 @@ def test_isolation_blocks_only_the_given_addresses_and_the_kernel_ends_it(cable:
     echo, asking = Echo(owner, owner.own), client_socket(client, owner.own)
     try:
         isolation.block(["192.0.2.200", "fd00:77::200"], 60_000)
-        assert answers(asking, LIMIT_S), "other machines still reach the node"
+        assert answers(asking, TIMEOUT_S), "other machines still reach the node"
         isolation.block([client.own, "fd00:77::2"], 60_000)
         assert not answers(asking)
         began_s = time.monotonic()
@@ -211,7 +211,7 @@ def test_isolation_blocks_only_the_given_addresses_and_the_kernel_ends_it(cable:
         until = time.monotonic() + 30
         while not answers(asking) and time.monotonic() < until:
             pass
-        assert answers(asking, LIMIT_S)
+        assert answers(asking, TIMEOUT_S)
         with closing(owner.inside(lambda: Isolation("quorate_drill"))) as later:
             later.remove()
         listing = ["ip", "netns", "exec", owner.name, "nft", "list", "ruleset"]
@@ -288,7 +288,7 @@ def test_ipv6_address_answers_at_once_and_stops_answering_when_the_lease_expires
         ).stdout
         assert ADDRESS_6 in shown
         assert "tentative" not in shown, "the kernel's own detection would keep it silent for a second"
-        assert answers(asking, LIMIT_S)
+        assert answers(asking, TIMEOUT_S)
         assert who_has(client, 10_000, address=ADDRESS_6) == next(
             x.hardware_address for x in route.links() if x.index == index
         )
@@ -296,14 +296,14 @@ def test_ipv6_address_answers_at_once_and_stops_answering_when_the_lease_expires
         assert not answers(asking)
         assert who_has(client, address=ADDRESS_6) is None, "the kernel must not advertise it either"
         guard.renew(60_000)
-        assert answers(asking, LIMIT_S)
+        assert answers(asking, TIMEOUT_S)
         guard.revoke()
         assert not answers(asking)
         assert route.delete_address(address)
         assert not route.delete_address(address)
         guard.unprotect(ADDRESS_6)
         assert guard.protected() == ()
-        deadline_s = time.monotonic() + LIMIT_S
+        deadline_s = time.monotonic() + TIMEOUT_S
         while AddressRemoved(index, ADDRESS_6) not in heard and time.monotonic() < deadline_s:
             news.read()
         assert AddressRemoved(index, ADDRESS_6) in heard

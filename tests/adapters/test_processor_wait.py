@@ -17,14 +17,14 @@ from quorate.adapters.process.proc import state_of
 from quorate.adapters.process.processor_wait import CpuWait
 
 HOUR_S = 3600.0
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 """Only a failing test waits that long."""
 BUSY = (sys.executable, "-I", "-S", "-c", "while True: pass")
 SLEEPS = (sys.executable, "-I", "-S", "-c", "import signal; signal.pause()")
 
 
 def until(so: Callable[[], bool]) -> None:
-    end = time.monotonic() + LIMIT_S
+    end = time.monotonic() + TIMEOUT_S
     while not so():
         assert time.monotonic() < end, "nothing of the kind happened"
         time.sleep(0.001)

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from in_every_process.loop_watch import slowdown
 from in_memory.node_in_memory import issue_client_certificate
-from servers.rest_server import LIMIT_S, SITE, Rest, codes, rest_server
+from servers.rest_server import SITE, TIMEOUT_S, Rest, codes, rest_server
 from starlette.routing import Route
 
 from quorate.api import caller_limits, routes
@@ -39,7 +39,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
 
 
 async def until(holds: Callable[[], object]) -> None:
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while not holds():  # noqa: ASYNC110 - files and processes report no changes
             await asyncio.sleep(0.01)
 
@@ -83,7 +83,7 @@ async def test_every_route_refuses_a_caller_with_too_many_open_requests_and_serv
                     answer = await viewer.request(method, re.sub(r"{.*?}", "x", route.path))
                     assert (answer.status_code, codes(answer)) == (429, {"too_many_requests"}), route.path
             assert (await operator.get("/v1/me")).is_success
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while not (await viewer.get("/v1/me")).is_success:
                 pass
 
@@ -120,7 +120,7 @@ async def test_wait_for_a_change_ends_when_its_caller_leaves_and_the_change_stay
         assert (await operator.get("/v1/me")).status_code == 429
         waiting.cancel()
         await asyncio.wait([waiting])
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while not (await operator.get("/v1/me")).is_success:
                 pass
 

@@ -103,7 +103,7 @@ async def test_first_browser_starts_the_console_and_waits_for_it(tmp_path: Path)
 
 
 async def test_proxy_knows_if_the_console_did_not_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("quorate.api.listeners.console_proxy.START_LIMIT_S", 0.0)
+    monkeypatch.setattr("quorate.api.listeners.console_proxy.START_TIMEOUT_S", 0.0)
     proxy, port = await open_proxy(tmp_path / "console.sock", os.geteuid())
     first = await browser(port)
     assert (await answers(first), proxy.start_has_failed) == (False, True)

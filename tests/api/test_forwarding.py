@@ -14,7 +14,7 @@ from servers.rest_server import rest_server
 
 from quorate.adapters.etcd import peers
 from quorate.api.app import ASK_LIMIT_S
-from quorate.api.forwarding import ANSWER_LIMIT_BYTES, CONNECT_LIMIT_S, CertificateFiles, Forwarder
+from quorate.api.forwarding import ANSWER_LIMIT_BYTES, CONNECT_TIMEOUT_S, CertificateFiles, Forwarder
 from quorate.api.listeners.identity import TlsPaths, server_context
 from quorate.certificates import read_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
@@ -111,6 +111,6 @@ async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tm
 
 @pytest.mark.parametrize("profile", PROFILES)
 def test_node_that_is_near_enough_for_the_database_is_near_enough_for_all_other_requests(profile: str) -> None:
-    round_trip_s = PROFILES[profile].connect_limit_s / 2
-    assert min(CONNECT_LIMIT_S, peers.LIMIT_S) > 2 * round_trip_s
+    round_trip_s = PROFILES[profile].connect_timeout_s / 2
+    assert min(CONNECT_TIMEOUT_S, peers.TIMEOUT_S) > 2 * round_trip_s
     assert min(ASK_LIMIT_S, member_age.ASK_LIMIT_S) > 4 * round_trip_s, "TCP, TLS, the request, and one in reserve"

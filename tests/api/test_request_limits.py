@@ -26,7 +26,7 @@ from quorate.web.server import BrowserProtocol, console_config
 from quorate.web.service import Service
 from quorate.web.signing_in import COOKIE
 
-PATIENCE_S = 30.0
+RETRY_FOR_S = 30.0
 
 
 class Target(NamedTuple):
@@ -42,7 +42,7 @@ class Target(NamedTuple):
         reader, writer = await asyncio.open_unix_connection(self.socket)
         writer.write(f"{self.line} HTTP/1.1\r\nHost: x\r\nCookie: {COOKIE}=x\r\n{headers}".encode())
         try:
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(RETRY_FOR_S):
                 yield reader, writer
         except TimeoutError:
             pytest.fail(f"{self.line} waits for more")

@@ -189,7 +189,7 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
 
 @pytest.mark.conformance("QU-08")
 async def test_storage_without_locks_cannot_become_the_quorum_resource(rest: Rest, tmp_path: Path) -> None:
-    storage = Directory(tmp_path, limit_s=20.0, find_mount=lambda path: Mount(path, "nfs", "server"))
+    storage = Directory(tmp_path, timeout_s=20.0, find_mount=lambda path: Mount(path, "nfs", "server"))
     rest.world.storage_complaints[str(tmp_path)] = await storage.check()
     async with rest.local() as http:
         answer = await http.patch("/v1/quorum", json={"model": "node_and_disk_majority", "directory": str(tmp_path)})
@@ -204,7 +204,7 @@ async def test_preview_checks_the_path_of_a_share_witness_and_changes_nothing(tm
     revision = rest.world.engine.engine.revision
     async with rest.local() as http:
         for path in (there, missing):
-            rest.world.storage_complaints[str(path)] = await Share(path, "c-1", limit_s=20.0).check()
+            rest.world.storage_complaints[str(path)] = await Share(path, "c-1", timeout_s=20.0).check()
             answer = await http.patch("/v1/quorum?preview=true", json={"model": "light_witness", "share": str(path)})
             assert ("witness_share_missing" in answer.text) is (path == missing)
     assert rest.world.engine.engine.revision == revision

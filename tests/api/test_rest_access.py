@@ -99,7 +99,7 @@ async def test_join_needs_no_certificate_but_a_long_request_without_one_is_refus
 async def test_only_a_few_join_requests_read_the_database_at_a_time(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(executor, "ABSENCE_LIMIT_S", 0)  # each request then reads only once
+    monkeypatch.setattr(executor, "UNAVAILABLE_RETRY_S", 0)  # each request then reads only once
     reads = []
 
     def late(call: Call) -> Fault | None:
@@ -162,7 +162,7 @@ async def test_every_route_refuses_a_browser_that_shows_a_page_of_another_site(
 async def test_token_is_refused_while_keys_are_replaced_and_issued_afterwards(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.handlers.joining_handlers.KEYS_LIMIT_S", 0.01)
+    monkeypatch.setattr("quorate.api.handlers.joining_handlers.KEYS_TIMEOUT_S", 0.01)
     await rest.world.put((keys.KEY_CHANGE, KeyChange(number=2, step="send", node_in_turn=1)))
     async with rest.local() as http:
         refused = await http.post("/v1/tokens", json={})

@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from servers.rest_server import LIMIT_S, Rest, read_events, rest_server
+from servers.rest_server import TIMEOUT_S, Rest, read_events, rest_server
 
 from quorate.api.listeners import identity
 from quorate.api.listeners.console_proxy import ConsoleProxy
@@ -39,12 +39,12 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
 async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(identity, "UNIDENTIFIED_LIMIT_S", 0.1)
+    monkeypatch.setattr(identity, "UNAUTHENTICATED_TIMEOUT_S", 0.1)
     known, unknown = (ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA) for _ in range(2))
     known.load_cert_chain(rest.root / "viewer" / "client.pem", rest.root / "viewer" / "client.key")
     viewer, viewers = await asyncio.open_connection("127.0.0.1", rest.port, ssl=known)
     stranger, strangers = await asyncio.open_connection("127.0.0.1", rest.port, ssl=unknown)
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         assert await stranger.read() == b""
     assert not viewer.at_eof()
     for writer in (viewers, strangers):
@@ -52,11 +52,11 @@ async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
 
 
 async def test_connection_that_never_starts_tls_is_closed(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S", 0.1)
+    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S", 0.1)
     another = ApiServer()
     await another.start(rest.world, None, [("127.0.0.1", 0)], TlsPaths.in_directory(rest.pki))
     reader, writer = await asyncio.open_connection("127.0.0.1", another.ports[0])
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         with contextlib.suppress(ConnectionResetError):
             assert await reader.read() == b""
     writer.close()
@@ -143,7 +143,7 @@ async def test_idle_connections_without_certificate_do_not_shut_out_administrato
             reader, writer = await asyncio.open_connection("127.0.0.1", rest.port, local_addr=source)
             stack.callback(writer.close)
             strangers.append(reader)
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             for ended in (*strangers[: 150 - MAX_UNIDENTIFIED_PER_SOURCE], strangers[150]):
                 with contextlib.suppress(ConnectionResetError):
                     assert await ended.read() == b""
@@ -171,7 +171,7 @@ async def test_connection_that_arrives_while_the_server_stops_is_closed(rest: Re
         for _ in range(rounds):
             await asyncio.sleep(0)
         await rest.server.stop()
-        client.settimeout(LIMIT_S)
+        client.settimeout(TIMEOUT_S)
         with contextlib.suppress(ConnectionResetError):  # the connection was not accepted
             assert await asyncio.to_thread(client.recv, 1) == b""
 
@@ -220,7 +220,7 @@ async def test_port_in_use_is_served_after_the_other_program_has_ended(
     problems = await server.start(rest.world, None, [("127.0.0.1", port)], TlsPaths.in_directory(rest.pki))
     assert [problem.code for problem in problems] == ["cannot_listen"]
     taken.close()
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while server.ports != (port,):  # noqa: ASYNC110 - what is waited for has no event
             await asyncio.sleep(0.01)
     rest.world.events.closed = False

@@ -43,7 +43,7 @@ from quorate.schema.cluster import KeysAnswer
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import IssuedCertificate
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 LATER = "127.0.0.9"
 """An address that the node got after its certificate was issued."""
 
@@ -65,7 +65,7 @@ class Network:
         if directory is not None:
             context.load_cert_chain(directory / certificate, directory / key)
         url = f"https://127.0.0.1:{self.port}"
-        return httpx2.AsyncClient(verify=context, base_url=url, trust_env=False, timeout=LIMIT_S)
+        return httpx2.AsyncClient(verify=context, base_url=url, trust_env=False, timeout=TIMEOUT_S)
 
     def authority(self, certificate: str, key: str) -> pki.Issued:
         return pki.Issued((self.pki / certificate).read_bytes(), (self.pki / key).read_bytes())
@@ -157,7 +157,7 @@ async def test_revoked_user_is_refused_and_an_open_connection_ends(network: Netw
     async with network.client(network.root / "ann") as ann, network.client(network.root / "bob") as bob:
         me = (await ann.get("/v1/me")).json()
         assert (me["name"], me["role"], me["certificate_renews"]) == ("ann", "viewer", True)
-        async with asyncio.timeout(LIMIT_S), ann.stream("GET", "/v1/events") as events:
+        async with asyncio.timeout(TIMEOUT_S), ann.stream("GET", "/v1/events") as events:
             revoked = await bob.post("/v1/users/ANN/revoke", params={"reason": "has left"})
             assert revoked.status_code == 202
             with pytest.raises(httpx2.TransportError):
@@ -299,7 +299,7 @@ async def test_viewer_with_too_many_connections_loses_the_oldest_one(network: Ne
         assert await reader.readline() == b"HTTP/1.1 200 OK\r\n"
         readers.append(reader)
         writers.append(writer)
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         with contextlib.suppress(ConnectionError):
             await readers[0].read()
     assert not any(reader.at_eof() for reader in readers[1:])

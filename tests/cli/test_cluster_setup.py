@@ -76,7 +76,7 @@ class Machines:
 
     def set_up(self) -> Proposal:
         proposal = propose("alpha", measured(self.clusters), {}, {})
-        ClusterSetup("alpha", proposal, (), (), self.run, lambda _: None, limit_s=0.0).carry_out()
+        ClusterSetup("alpha", proposal, (), (), self.run, lambda _: None, timeout_s=0.0).carry_out()
         return proposal
 
 

@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from quorate.cli.main import main
-from quorate.cli.wait_for_service import ASK_AGAIN_S, START_LIMIT_S, wait_for_service
+from quorate.cli.wait_for_service import ASK_AGAIN_S, START_TIMEOUT_S, wait_for_service
 from quorate.client.endpoints import local_socket
 from quorate.node.config.paths import FilePaths
 
@@ -69,7 +69,7 @@ def test_command_does_not_wait_if_no_node_runs_and_gives_up_after_the_time_limit
     assert pauses.count == 0
     with running_node(file_paths):
         wait_for_service(file_paths, pause=pauses)
-    assert pauses.count == START_LIMIT_S / ASK_AGAIN_S
+    assert pauses.count == START_TIMEOUT_S / ASK_AGAIN_S
     pauses.socket.close()
 
 

@@ -23,7 +23,7 @@ from quorate.model.resources.workload import GroupFact, ResourceFact
 
 pytestmark = pytest.mark.slow
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 RIGHT_BUTTON = 3
 HOSTILE = "\x1b]0;owned\x07[bold]full"
 
@@ -63,7 +63,7 @@ class Person:
     async def sees(self, *texts: str) -> None:
         """Wait until all texts are on the screen."""
         try:
-            async with asyncio.timeout(LIMIT_S):
+            async with asyncio.timeout(TIMEOUT_S):
                 while not all(text in "\n".join(self.lines) for text in texts):
                     await self.pilot.pause(0.02)
         except TimeoutError:

@@ -151,7 +151,7 @@ def test_request_that_cannot_be_repeated_is_reported_if_its_answer_was_lost(node
 
 
 def test_lost_cluster_is_reported_when_the_patience_is_over(nodes: TwoNodes) -> None:
-    with open_cluster("alpha", patience_s=0.1) as cluster:
+    with open_cluster("alpha", retry_for_s=0.1) as cluster:
         for proxy in nodes.proxies:
             nodes.call(proxy.cut)
         with pytest.raises(NoConnection, match="no response from"):

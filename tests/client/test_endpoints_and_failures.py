@@ -158,7 +158,7 @@ def problem_document(status: int, code: str) -> bytes:
 def test_failed_change_is_reported_as_refused_unavailable_or_unknown(
     answering: Callable[[bytes], str], answer: bytes, expected: type[Exception]
 ) -> None:
-    with open_cluster(answering(answer), patience_s=0) as cluster, pytest.raises(expected):
+    with open_cluster(answering(answer), retry_for_s=0) as cluster, pytest.raises(expected):
         cluster.change("POST", "groups")
 
 
@@ -174,7 +174,7 @@ def test_event_that_cannot_be_decoded_is_reported_as_an_unexpected_answer(answer
 
 
 def test_lost_answer_to_a_query_is_reported_as_no_connection(answering: Callable[[bytes], str]) -> None:
-    with open_cluster(answering(b""), patience_s=0) as cluster, pytest.raises(NoConnection):
+    with open_cluster(answering(b""), retry_for_s=0) as cluster, pytest.raises(NoConnection):
         cluster.fetch(WhoAmI, "me")
 
 

@@ -15,7 +15,7 @@ from quorate.client import open_cluster
 
 PAGE: Final = Path(__file__).parents[2] / "docs/howto/python-client.md"
 EXAMPLE: Final = re.compile(r"```python\n(.*?)```\n(?:\n```text\n(.*?)```)?", re.DOTALL)
-LIMIT_S: Final = 60.0
+TIMEOUT_S: Final = 60.0
 
 
 @pytest.mark.slow
@@ -32,7 +32,7 @@ def test_examples_work_one_after_the_other_and_print_what_the_page_says(nodes: T
                         cluster.move_group("database", to="node1").wait()
                     assert running.stdout.readline() == "web runs on node1 now\n"
                     continue
-                printed, _ = running.communicate(timeout=LIMIT_S)
+                printed, _ = running.communicate(timeout=TIMEOUT_S)
                 assert running.returncode == 0
                 assert printed == expected or (not expected and printed.endswith("web runs on node2\n"))
             finally:

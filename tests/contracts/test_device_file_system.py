@@ -30,7 +30,7 @@ from quorate.runtime.overriding import override
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("iscsi")]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 NOTHING = Progress()
 
 
@@ -57,20 +57,20 @@ def target(tmp_path: Path) -> Iterator[Target]:
 class Node:
     """A node with a cable to the disk. Without the cable, its commands wait, as with iSCSI."""
 
-    def __init__(self, target: Target, device: str, limit_s: float = LIMIT_S, medium: DiskFileSystem | None = None):
+    def __init__(self, target: Target, device: str, timeout_s: float = TIMEOUT_S, medium: DiskFileSystem | None = None):
         self.device, self.session, self.cable = device, target.path(Path(device).name), threading.Event()
         self.cable.set()
-        self.disk = BlockDevice(self._open, medium or DiskFileSystem(Path(device)), limit_s=limit_s)
+        self.disk = BlockDevice(self._open, medium or DiskFileSystem(Path(device)), timeout_s=timeout_s)
 
     def _open(self) -> OpenDisk:
-        self.cable.wait(LIMIT_S)
+        self.cable.wait(TIMEOUT_S)
         return OpenDisk(self.session)
 
     async def claim(self, newest: Progress = NOTHING) -> Control:
         return await self.disk.claim("c-1", 1, unchanged_claim=(await self.disk.evidence()).claim, newest=newest)
 
     async def wait_for_answer(self) -> None:
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while True:
                 with contextlib.suppress(StorageLost):
                     await self.disk.evidence()
@@ -124,7 +124,7 @@ async def test_node_whose_path_hung_gets_the_newest_data_with_its_next_claim(
     one.cable.clear()
     renewing = asyncio.create_task(lost.renew(Progress(1, 10)))
     await asyncio.sleep(0)
-    leap(LIMIT_S)
+    leap(TIMEOUT_S)
     with pytest.raises(StorageLost):
         await renewing
     await lost.give_up()
@@ -187,7 +187,7 @@ class SlowFileSystem(DiskFileSystem):
 
     @override
     def attach(self) -> str:
-        self._replayed(LIMIT_S)
+        self._replayed(TIMEOUT_S)
         return super().attach()
 
 
@@ -248,7 +248,7 @@ async def test_disk_without_a_file_system_is_refused_and_keeps_no_reservation(
 
 async def test_check_refuses_what_is_refused_as_a_data_disk(devices: tuple[str, str], tmp_path: Path) -> None:
     async def codes(path: str) -> list[str]:
-        return [problem.code for problem in await quorum_storage_problems("block_device", path, limit_s=LIMIT_S)]
+        return [problem.code for problem in await quorum_storage_problems("block_device", path, timeout_s=TIMEOUT_S)]
 
     disk = devices[0]
     add_partition(disk, 8)

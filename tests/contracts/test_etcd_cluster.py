@@ -23,7 +23,7 @@ from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
 
 pytestmark = pytest.mark.etcd
 
-PATIENCE_S = 30.0
+RETRY_FOR_S = 30.0
 
 
 @pytest.fixture(autouse=True)
@@ -88,7 +88,7 @@ async def test_acknowledged_writes_survive_crashes_and_watches_miss_nothing(thre
     leader = three.leader()
     follower = next(name for name in three.names if name != leader)
     async with (
-        asyncio.timeout(PATIENCE_S),
+        asyncio.timeout(RETRY_FOR_S),
         EtcdClient(three.client_urls(follower)) as etcd_client,
         EtcdClient(three.client_urls(leader)) as other,
     ):
@@ -106,20 +106,20 @@ async def test_acknowledged_writes_survive_crashes_and_watches_miss_nothing(thre
             assert seen == keys
     for name in three.names:
         async with EtcdClient([three.client_url(name)]) as etcd_client:
-            snapshot = await EtcdStore(etcd_client).read(prefixes=["/k/"], timeout_s=PATIENCE_S)
+            snapshot = await EtcdStore(etcd_client).read(prefixes=["/k/"], timeout_s=RETRY_FOR_S)
             assert [item.key for item in snapshot.items] == keys
 
 
 @variant
 async def test_reads_writes_and_watches_use_another_member_when_the_own_one_hangs(three: EtcdMembers) -> None:
     own = next(name for name in three.names if name != three.leader())
-    async with asyncio.timeout(4 * PATIENCE_S), EtcdClient(three.client_urls(own)) as etcd_client:
+    async with asyncio.timeout(4 * RETRY_FOR_S), EtcdClient(three.client_urls(own)) as etcd_client:
         store = EtcdStore(etcd_client)
         start = (await store.read()).position.revision
         async with aclosing(store.watch("/k/", after_revision=start)) as batches:
             await anext(batches)
             three.pause(own)
-            assert (await store.read(timeout_s=PATIENCE_S)).position.revision == start
+            assert (await store.read(timeout_s=RETRY_FOR_S)).position.revision == start
             await write_once(store, "/k/1")
             async for batch in batches:
                 if batch.changes:
@@ -131,9 +131,9 @@ async def test_reads_writes_and_watches_use_another_member_when_the_own_one_hang
 async def test_watch_leaves_a_member_as_soon_as_its_node_is_silent(three: EtcdMembers) -> None:
     urls = three.client_urls("a")
     create = WatchCreate(key=b"/k/", range_end=b"/k0", start_revision=1, progress_notify=True)
-    async with asyncio.timeout(PATIENCE_S), EtcdClient(urls) as etcd_client:
+    async with asyncio.timeout(RETRY_FOR_S), EtcdClient(urls) as etcd_client:
         etcd_client.use(urls, doubtful=urls)  # no other member is better
-        async with aclosing(etcd_client.watch(urls[0], create, silence_s=2 * PATIENCE_S)) as messages:
+        async with aclosing(etcd_client.watch(urls[0], create, silence_s=2 * RETRY_FOR_S)) as messages:
             assert (await anext(messages)).created
             three.pause("a")
             asyncio.get_running_loop().call_soon(etcd_client.use, urls, urls[:1])
@@ -144,7 +144,7 @@ async def test_watch_leaves_a_member_as_soon_as_its_node_is_silent(three: EtcdMe
 
 async def test_writes_use_another_member_after_a_write_without_an_answer(three: EtcdMembers) -> None:
     own = next(name for name in three.names if name != three.leader())
-    async with asyncio.timeout(PATIENCE_S), EtcdClient(three.client_urls(own)) as etcd_client:
+    async with asyncio.timeout(RETRY_FOR_S), EtcdClient(three.client_urls(own)) as etcd_client:
         store = EtcdStore(etcd_client)
         three.pause(own)
         with pytest.raises(OutcomeUnknown):
@@ -158,7 +158,7 @@ async def test_database_without_a_majority_refuses_reads_and_writes(three: EtcdM
     survivor = three.leader()
     for name in [name for name in three.names if name != survivor]:
         three.kill(name)
-    async with asyncio.timeout(PATIENCE_S), EtcdClient([three.client_url(survivor)]) as etcd_client:
+    async with asyncio.timeout(RETRY_FOR_S), EtcdClient([three.client_url(survivor)]) as etcd_client:
         store = EtcdStore(etcd_client)
         with pytest.raises(StoreUnavailable):
             await store.read(timeout_s=0.5)
@@ -169,7 +169,7 @@ async def test_database_without_a_majority_refuses_reads_and_writes(three: EtcdM
 
 async def test_another_member_answers_requests_that_a_learner_refuses(tmp_path: Path) -> None:
     with running_members(tmp_path, ["a"]) as members:
-        async with asyncio.timeout(PATIENCE_S), EtcdClient([members.client_url("a")]) as etcd_client:
+        async with asyncio.timeout(RETRY_FOR_S), EtcdClient([members.client_url("a")]) as etcd_client:
             unborn = await etcd_client.add_member(["http://127.0.0.1:1"], learner=True)
             assert [member.name for member in await etcd_client.remove_member(unborn.member.id)] == ["a"]
             settings = members.join("b")
@@ -189,7 +189,7 @@ async def test_another_member_answers_requests_that_a_learner_refuses(tmp_path: 
 async def test_full_database_raises_an_alarm_and_accepts_writes_after_a_cleanup(tmp_path: Path) -> None:
     with running_members(tmp_path, ["a"], quota_bytes=2 * 1024**2) as members:
         url = members.client_url("a")
-        async with asyncio.timeout(PATIENCE_S), EtcdClient([url]) as etcd_client:
+        async with asyncio.timeout(RETRY_FOR_S), EtcdClient([url]) as etcd_client:
             store = EtcdStore(etcd_client)
             with pytest.raises(StoreAlarm) as caught:
                 await fill(store)
@@ -208,7 +208,7 @@ async def test_database_accepts_only_clients_with_a_certificate(tmp_path: Path) 
     tls = certificates(tmp_path)
     with running_members(tmp_path, ["a", "b", "c"], tls=tls) as members:
         async with (
-            asyncio.timeout(PATIENCE_S),
+            asyncio.timeout(RETRY_FOR_S),
             EtcdClient(members.client_urls(), tls=client_context(tls)) as etcd_client,
             EtcdClient(members.client_urls(), tls=client_context(tls, certificate=False)) as stranger,
         ):

@@ -61,7 +61,7 @@ from quorate.runtime.threads import in_thread
 
 Shown = TypeVar("Shown")
 
-PATIENCE_S = 30.0
+RETRY_FOR_S = 30.0
 PUT = TxnRequest(success=(RequestOp(request_put=PutRequest(b"/k", b"1")),))
 WATCH = WatchCreate(key=b"/k/", range_end=b"/k0", start_revision=1, progress_notify=True, fragment=True)
 
@@ -82,7 +82,7 @@ async def put(url: str) -> EtcdError | None:
     """Send a transaction on a new connection, and return its error."""
     async with EtcdClient([url]) as etcd_client:
         try:
-            await etcd_client.txn(PUT, timeout_s=PATIENCE_S, repeatable=False)
+            await etcd_client.txn(PUT, timeout_s=RETRY_FOR_S, repeatable=False)
         except EtcdError as error:
             return error
     return None
@@ -97,7 +97,7 @@ async def test_request_is_reported_as_not_sent_only_if_no_connection_was_made(tm
 
     def answer(stream: int) -> bytes:
         requests.append(stream)
-        leap(PATIENCE_S)
+        leap(RETRY_FOR_S)
         return b""
 
     async with http2_server(answer) as url:
@@ -105,7 +105,7 @@ async def test_request_is_reported_as_not_sent_only_if_no_connection_was_made(tm
         assert requests == [1]
         async with EtcdClient([url.replace("http:", "https:")], tls=tls) as etcd_client:  # the server never answers TLS
             with pytest.raises(NotSent):
-                await etcd_client.txn(PUT, timeout_s=PATIENCE_S, repeatable=False)
+                await etcd_client.txn(PUT, timeout_s=RETRY_FOR_S, repeatable=False)
         assert requests == [1]
     assert type(await put(url)) is NotSent
 
@@ -124,7 +124,7 @@ async def test_request_is_reported_as_not_sent_only_if_no_connection_was_made(tm
 async def test_answer_that_does_not_come_from_etcd_proves_nothing(frames: bytes) -> None:
     def answer(_: int) -> bytes:
         if frames.startswith(b"HTTP"):  # this looks like the beginning of a long frame, so only the limit ends the wait
-            asyncio.get_running_loop().call_later(0.05, leap, PATIENCE_S)
+            asyncio.get_running_loop().call_later(0.05, leap, RETRY_FOR_S)
         return frames
 
     async with http2_server(answer) as url:
@@ -132,7 +132,7 @@ async def test_answer_that_does_not_come_from_etcd_proves_nothing(frames: bytes)
 
 
 async def test_refusal_has_the_code_and_the_text_of_etcd() -> None:
-    async with asyncio.timeout(PATIENCE_S), http2_server(lambda _: refusal(1, 14, "etcdserver: no leader%21")) as url:
+    async with asyncio.timeout(RETRY_FOR_S), http2_server(lambda _: refusal(1, 14, "etcdserver: no leader%21")) as url:
         refused = await put(url)
     assert isinstance(refused, Refused)
     assert (refused.code, refused.message) == (14, "etcdserver: no leader!")
@@ -151,7 +151,7 @@ async def test_answer_may_be_split_into_frames_as_the_server_likes() -> None:
             + frame(CONTINUATION, END_HEADERS, stream, block[3:])
         )
 
-    async with asyncio.timeout(PATIENCE_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+    async with asyncio.timeout(RETRY_FOR_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
         assert [(await etcd_client.status(url)).leader for _ in range(3)] == [1, 3, 5], "on one connection"
 
 
@@ -161,11 +161,11 @@ async def test_member_that_stops_gets_no_further_request_and_ends_its_watches() 
         return message(stream, encode(seen)) + (b"" if watching else result(stream)) + frame(GOAWAY, 0, 0, bytes(8))
 
     watching = False
-    async with asyncio.timeout(PATIENCE_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+    async with asyncio.timeout(RETRY_FOR_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
         for _ in range(2):
-            assert (await etcd_client.range(RangeRequest(b"/k"), timeout_s=PATIENCE_S)).header.revision == 5
+            assert (await etcd_client.range(RangeRequest(b"/k"), timeout_s=RETRY_FOR_S)).header.revision == 5
         watching = True
-        async with aclosing(etcd_client.watch(url, WATCH, silence_s=PATIENCE_S)) as messages:
+        async with aclosing(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S)) as messages:
             assert (await anext(messages)).events
             with pytest.raises(NoAnswer, match="ends"):
                 await anext(messages)
@@ -178,7 +178,7 @@ async def test_unused_connection_is_closed_if_its_server_has_said_that_it_ends()
         first.data_received(frame(SETTINGS, 0, 0) + frame(GOAWAY, 0, 0, bytes(8)))
         assert await connections.take(url) is not first
         with listener.accept()[0] as accepted:
-            accepted.settimeout(PATIENCE_S)
+            accepted.settimeout(RETRY_FOR_S)
             while await in_thread(accepted.recv, 1000):
                 pass
 
@@ -207,8 +207,8 @@ async def test_member_in_a_far_site_is_reached_with_the_profile_wide(tmp_path: P
     with socket.create_server(("127.0.0.1", 0)) as listener:
         served = asyncio.ensure_future(in_thread(answer_late, listener))
         urls = [f"https://127.0.0.1:{listener.getsockname()[1]}", "https://127.0.0.1:1"]
-        async with EtcdClient(urls, tls=client_context(files), connect_s=WIDE.connect_limit_s) as etcd_client:
-            assert not (await etcd_client.range(RangeRequest(b"/k"), timeout_s=PATIENCE_S)).kvs
+        async with EtcdClient(urls, tls=client_context(files), connect_s=WIDE.connect_timeout_s) as etcd_client:
+            assert not (await etcd_client.range(RangeRequest(b"/k"), timeout_s=RETRY_FOR_S)).kvs
         await served
 
 
@@ -219,7 +219,7 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
         streams.append(stream)
         return message(stream) + result(stream) if len(streams) != 3 else b""
 
-    async with asyncio.timeout(PATIENCE_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+    async with asyncio.timeout(RETRY_FOR_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
         await asyncio.gather(etcd_client.status(url), etcd_client.status(url))
         with pytest.raises(NoAnswer):
             await etcd_client.status(url)
@@ -231,7 +231,7 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
         assert streams[4:] == [3, 1]
 
 
-@pytest.mark.parametrize(("wait_s", "next_stream"), [(PATIENCE_S, 5), (-1.0, 1)])
+@pytest.mark.parametrize(("wait_s", "next_stream"), [(RETRY_FOR_S, 5), (-1.0, 1)])
 async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_caller_gave_up(
     monkeypatch: pytest.MonkeyPatch, wait_s: float, next_stream: int
 ) -> None:
@@ -244,7 +244,7 @@ async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_calle
             impatient.cancel()
         return message(stream) + (result(stream) if len(streams) != 2 or wait_s > 0 else b"")
 
-    async with asyncio.timeout(PATIENCE_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+    async with asyncio.timeout(RETRY_FOR_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
         await etcd_client.status(url)
         impatient = asyncio.create_task(etcd_client.status(url))
         await asyncio.wait([impatient])
@@ -258,13 +258,13 @@ async def test_member_without_a_leader_refuses_watches_on_one_connection(tmp_pat
     with running_members(tmp_path, ["a", "b"]) as members:
         members.kill("b")
         url = members.client_url("a")
-        async with asyncio.timeout(PATIENCE_S), EtcdClient([url]) as etcd_client:
-            while (await etcd_client.status(url, timeout_s=PATIENCE_S)).leader:  # noqa: ASYNC110
+        async with asyncio.timeout(RETRY_FOR_S), EtcdClient([url]) as etcd_client:
+            while (await etcd_client.status(url, timeout_s=RETRY_FOR_S)).leader:  # noqa: ASYNC110
                 await asyncio.sleep(0.05)
             for _ in range(5):
                 with pytest.raises(Refused):
-                    await anext(etcd_client.watch(url, WATCH, silence_s=PATIENCE_S))
-                await etcd_client.status(url, timeout_s=PATIENCE_S)
+                    await anext(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S))
+                await etcd_client.status(url, timeout_s=RETRY_FOR_S)
             (*_, connection), *others = etcd_client._connections._unused
             assert (connection._stream > 20, others) == (True, [])
 
@@ -304,13 +304,13 @@ async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path:
     server_tls.load_cert_chain(files.certificate, files.key)
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
-        closing(Connections(client_context(files), PATIENCE_S)) as pool,
+        closing(Connections(client_context(files), RETRY_FOR_S)) as pool,
     ):
-        listener.settimeout(PATIENCE_S)
+        listener.settimeout(RETRY_FOR_S)
         url = f"https://127.0.0.1:{listener.getsockname()[1]}"
         impatient = asyncio.create_task(pool.take(url))
         with (await in_thread(listener.accept))[0] as only:
-            only.settimeout(PATIENCE_S)
+            only.settimeout(RETRY_FOR_S)
             await in_thread(only.recv, 1, socket.MSG_PEEK)
             impatient.cancel()
             await asyncio.wait([impatient])
@@ -333,13 +333,13 @@ async def test_node_can_fall_silent_at_the_moment_when_its_watch_runs_out_of_tim
         used.set()
 
     def answer(_: int) -> bytes:
-        loop.call_later(PATIENCE_S + 1, fall_silent)
-        leap(PATIENCE_S + 2)
+        loop.call_later(RETRY_FOR_S + 1, fall_silent)
+        leap(RETRY_FOR_S + 2)
         return frame(SETTINGS, 0, 0)
 
     async with http2_server(answer) as url, EtcdClient([url, other]) as etcd_client:
         with pytest.raises(NoAnswer):
-            await anext(etcd_client.watch(url, WATCH, silence_s=PATIENCE_S))
+            await anext(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S))
     assert used.is_set()
 
 
@@ -384,7 +384,7 @@ async def test_fields_have_the_numbers_of_etcd(member: EtcdMembers, etcd_client:
     """etcd names the same fields in its JSON."""
 
     def in_json(path: str, kind: type[Shown]) -> Shown:
-        text = httpx2.post(f"{url}{path}", content=b"{}", trust_env=False, timeout=PATIENCE_S).content
+        text = httpx2.post(f"{url}{path}", content=b"{}", trust_env=False, timeout=RETRY_FOR_S).content
         return msgspec.json.decode(text.replace(b'"ID"', b'"id"'), type=kind, strict=False)
 
     url = member.client_url("a")
@@ -400,11 +400,11 @@ async def test_fields_have_the_numbers_of_etcd(member: EtcdMembers, etcd_client:
 async def test_small_requests_do_not_wait_for_a_large_answer(etcd_client: EtcdClient) -> None:
     for number in range(20):
         large = TxnRequest(success=(RequestOp(request_put=PutRequest(b"/large/%d" % number, bytes(1 << 20))),))
-        await etcd_client.txn(large, timeout_s=PATIENCE_S, repeatable=False)
-    reading = asyncio.create_task(etcd_client.range(RangeRequest(b"/large/", b"/large0"), timeout_s=PATIENCE_S))
+        await etcd_client.txn(large, timeout_s=RETRY_FOR_S, repeatable=False)
+    reading = asyncio.create_task(etcd_client.range(RangeRequest(b"/large/", b"/large0"), timeout_s=RETRY_FOR_S))
     small = 0
     while not reading.done():
-        await etcd_client.txn(PUT, timeout_s=PATIENCE_S, repeatable=False)
+        await etcd_client.txn(PUT, timeout_s=RETRY_FOR_S, repeatable=False)
         small += 1
     assert [len(item.value) for item in (await reading).kvs] == [1 << 20] * 20
     assert small > 2
@@ -415,11 +415,11 @@ async def test_member_proves_its_address_and_new_keys_close_old_connections(tmp_
     tls = certificates(tmp_path)
     with running_members(tmp_path, ["a"], tls=tls) as members:
         url = members.client_url("a")
-        async with asyncio.timeout(PATIENCE_S), EtcdClient([url], tls=client_context(tls)) as etcd_client:
+        async with asyncio.timeout(RETRY_FOR_S), EtcdClient([url], tls=client_context(tls)) as etcd_client:
             with pytest.raises(NotSent, match="certificate"):
                 await etcd_client.status(url.replace("127.0.0.1", "localhost"))
             assert "etcd_server_has_leader 1" in await etcd_client.page(url, "/metrics")
-            async with aclosing(etcd_client.watch(url, WATCH, silence_s=PATIENCE_S)) as messages:
+            async with aclosing(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S)) as messages:
                 assert (await anext(messages)).created
                 await etcd_client.use_tls(client_context(tls))
                 with pytest.raises(NoAnswer, match="closed"):

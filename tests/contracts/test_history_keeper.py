@@ -27,7 +27,7 @@ from quorate.node.tasks.compaction import (
 from quorate.ports.store import Compacted, StoreAlarm
 
 MIB = 1024**2
-PATIENCE_S = 60.0
+RETRY_FOR_S = 60.0
 
 
 def test_history_is_due_for_deletion_once_when_its_time_has_passed() -> None:
@@ -102,13 +102,13 @@ async def test_full_database_accepts_changes_again_although_its_member_is_the_le
     quota_bytes = 8 * MIB
     with running_members(tmp_path, ["one"], quota_bytes=quota_bytes) as members:
         endpoint = members.client_url("one")
-        async with asyncio.timeout(PATIENCE_S), EtcdClient([endpoint]) as etcd_client:
+        async with asyncio.timeout(RETRY_FOR_S), EtcdClient([endpoint]) as etcd_client:
             store, context, written = EtcdStore(etcd_client), GivenContext(node=9, etcd_client=etcd_client), 0
             context.urls = {9: endpoint}
             full = CompactionTask(context, quota_bytes)
             with contextlib.suppress(StoreAlarm):
                 while written < 100:
-                    done = await store.commit([], [Put("/k", b"x" * MIB)], timeout_s=PATIENCE_S)
+                    done = await store.commit([], [Put("/k", b"x" * MIB)], timeout_s=RETRY_FOR_S)
                     context.view.apply(done.position, ())
                     written += 1
             assert written < 100

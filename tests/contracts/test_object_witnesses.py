@@ -23,7 +23,7 @@ from quorate.ports.light_witness import LightWitness, WitnessLost
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("azurite")]
 KINDS: tuple[Kind, ...] = ("s3", "azure")
-LIMIT_S = 120.0
+TIMEOUT_S = 120.0
 OTHER_KEY = "A" * 86 + "=="
 
 
@@ -47,16 +47,16 @@ def record(generation: int, holder: int, claim: str = "x") -> LightRecord:
     return LightRecord(cluster="c-1", generation=generation, holder=holder, claim=claim)
 
 
-def way(kind: Kind, address: str, credentials: Path, limit_s: float = LIMIT_S) -> LightWitness:
-    return open_light_witness(kind, address, "c-1", credentials=credentials, limit_s=limit_s)
+def way(kind: Kind, address: str, credentials: Path, timeout_s: float = TIMEOUT_S) -> LightWitness:
+    return open_light_witness(kind, address, "c-1", credentials=credentials, timeout_s=timeout_s)
 
 
 async def runs_out_of_time(request: Awaitable[object], proxy: TcpProxy) -> None:
     """Let the time limit of a request end while the proxy holds it."""
     asking = asyncio.ensure_future(request)
     await proxy.request_held.wait()  # the event loop continues meanwhile
-    leap(LIMIT_S)
-    with pytest.raises(WitnessLost, match=f"not responded for {LIMIT_S:g} s"):
+    leap(TIMEOUT_S)
+    with pytest.raises(WitnessLost, match=f"not responded for {TIMEOUT_S:g} s"):
         await asking
 
 
@@ -79,7 +79,7 @@ async def test_light_witness_uses_one_object_and_a_check_leaves_no_other_one(
 async def test_light_witness_works_in_a_bucket_without_a_prefix(servers: ObjectServers, credentials: Path) -> None:
     address = servers.address("s3", "").replace("/?", "?")
     cluster = secrets.token_hex(4)
-    witness = open_light_witness("s3", address, cluster, credentials=credentials, limit_s=LIMIT_S)
+    witness = open_light_witness("s3", address, cluster, credentials=credentials, timeout_s=TIMEOUT_S)
     assert await codes(witness) == []
     assert await witness.read() is None
     assert await witness.swap(None, record(1, BOTH))

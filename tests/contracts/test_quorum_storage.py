@@ -90,7 +90,9 @@ class DirectoryWorld:
         self._kind = mount_of(directory).type if falls else "nfs4"
 
     def way(self, node: int) -> QuorumStorage:
-        return Directory(self.directory, limit_s=20.0, find_mount=lambda path: Mount(path, self._kind, "server:/share"))
+        return Directory(
+            self.directory, timeout_s=20.0, find_mount=lambda path: Mount(path, self._kind, "server:/share")
+        )
 
     def kill_holder(self, control: Control) -> None:
         for descriptor in control.descriptors:
@@ -154,7 +156,7 @@ class DeviceWorld:
     def way(self, node: int) -> BlockDevice:
         if node not in self._devices:
             disk = OpenDisk(*(self._target.path(f"node{node}") for _ in range(self._paths)))
-            self._devices[node] = BlockDevice(lambda: disk, DirectoryMedium(self._directory), limit_s=20.0)
+            self._devices[node] = BlockDevice(lambda: disk, DirectoryMedium(self._directory), timeout_s=20.0)
         return self._devices[node]
 
     def kill_holder(self, control: Control) -> None:
@@ -345,7 +347,7 @@ async def test_no_claim_is_written_below_a_storage_that_is_unmounted_during_the_
         directory.mkdir()
         return Mount(path, "ext4", "disk")
 
-    way = Directory(directory, limit_s=20.0, find_mount=unmount)
+    way = Directory(directory, timeout_s=20.0, find_mount=unmount)
     with pytest.raises(StorageLost):
         await way.claim(CLUSTER, 1, unchanged_claim=None, newest=NOTHING, known=True)
     assert list(directory.iterdir()) == []
@@ -427,7 +429,7 @@ async def test_storage_whose_directory_is_missing_is_reported_as_lost(tmp_path: 
 @pytest.mark.conformance("QU-08")
 @pytest.mark.parametrize("kind", ["cifs", "nfs", "fuse.sshfs"])
 async def test_storage_without_locks_is_refused(tmp_path: Path, kind: str) -> None:
-    way = Directory(tmp_path, limit_s=20.0, find_mount=lambda path: Mount(path, kind, "server"))
+    way = Directory(tmp_path, timeout_s=20.0, find_mount=lambda path: Mount(path, kind, "server"))
     assert [problem.code for problem in await way.check()] == ["quorum_storage_without_locks"]
 
 
@@ -443,7 +445,7 @@ async def test_answer_of_the_storage_counts_if_a_busy_event_loop_sees_it_late() 
 
 
 async def test_storage_that_hangs_does_not_block_callers_and_keeps_no_lock(tmp_path: Path) -> None:
-    way, answers = Directory(tmp_path, limit_s=0.05), threading.Event()
+    way, answers = Directory(tmp_path, timeout_s=0.05), threading.Event()
     hanging = asyncio.create_task(way.worker.run(answers.wait))
     await asyncio.sleep(0)  # this request is the first in the queue, like an earlier one to a dead server
     with pytest.raises(StorageLost, match="not responded"):
@@ -454,14 +456,14 @@ async def test_storage_that_hangs_does_not_block_callers_and_keeps_no_lock(tmp_p
     with pytest.raises(StorageLost):
         await hanging
     async with asyncio.timeout(60):
-        while not (tmp_path / "claim").exists() or (await Directory(tmp_path, limit_s=20.0).evidence()).locked:  # noqa: ASYNC110
+        while not (tmp_path / "claim").exists() or (await Directory(tmp_path, timeout_s=20.0).evidence()).locked:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
 
 
 async def test_pipe_instead_of_the_claim_file_is_reported(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "claim")
     with pytest.raises(StorageLost, match="a pipe"):
-        await Directory(tmp_path, limit_s=20.0).evidence()
+        await Directory(tmp_path, timeout_s=20.0).evidence()
 
 
 def test_claim_can_be_read_back_and_an_incomplete_one_is_refused() -> None:

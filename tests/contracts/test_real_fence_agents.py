@@ -22,7 +22,7 @@ from quorate.schema.fencing import FenceTest, NewFenceDevice
 pytestmark = [pytest.mark.slow, pytest.mark.needs("fence-agents")]
 
 AGENTS: Final = InstalledAgents("/usr/sbin")
-LIMIT_S: Final = 120
+TIMEOUT_S: Final = 120
 
 
 @pytest.fixture
@@ -34,13 +34,13 @@ def controller(tmp_path: Path) -> Iterator[Controller]:
 async def call(agent: str, parameters: dict[str, str], action: str, **secrets: str) -> AgentAnswer:
     """Call an agent with the lines that the cluster gives it to fence node 3."""
     device = FenceDevice(name="device", agent=agent, plugs={"3": "7"}, parameters=parameters)
-    return await AGENTS.call(agent, agent_inputs(device, secrets, 3, "node3", action), LIMIT_S)
+    return await AGENTS.call(agent, agent_inputs(device, secrets, 3, "node3", action), TIMEOUT_S)
 
 
 async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[str, str]) -> FenceTest:
     """Create a device with fence_dummy, and return the result of `quorate fence test`."""
     world.agents = AGENTS  # type: ignore[assignment]
-    device = NewFenceDevice(name="device", agent="fence_dummy", plugs=plugs, parameters=parameters, timeout_s=LIMIT_S)
+    device = NewFenceDevice(name="device", agent="fence_dummy", plugs=plugs, parameters=parameters, timeout_s=TIMEOUT_S)
     await run(world, lambda view, change_context: create_device(view, device, True, change_context))
     return await check_device(world, "device")
 

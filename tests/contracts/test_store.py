@@ -20,7 +20,7 @@ from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Absent, Change, Delete, Equals, Guard, Put, Unchanged, WatchBatch, Write
 from quorate.ports.store import Compacted, OutcomeUnknown, Store, StoreRefused, StoreUnavailable
 
-PATIENCE_S = 20.0
+RETRY_FOR_S = 20.0
 
 
 @pytest.fixture(scope="module")
@@ -65,7 +65,7 @@ async def value_of(store: Store, key: str) -> bytes | None:
 async def changes_until(store: Store, prefix: str, after_revision: int, until: int) -> list[Change]:
     """Return what a watch sees up to the revision `until`."""
     seen: list[Change] = []
-    async with asyncio.timeout(PATIENCE_S), aclosing(watching(store, prefix, after_revision)) as batches:
+    async with asyncio.timeout(RETRY_FOR_S), aclosing(watching(store, prefix, after_revision)) as batches:
         async for batch in batches:
             seen.extend(batch.changes)
             if batch.position.revision >= until:
@@ -219,7 +219,7 @@ async def test_a_watch_sees_every_change_after_its_revision(world: World, prefix
 
 async def test_watch_reports_each_change_that_happens_while_it_runs(world: World, prefix: str) -> None:
     revision = (await world.store.read()).position.revision
-    async with asyncio.timeout(PATIENCE_S), aclosing(watching(world.store, prefix, revision)) as batches:
+    async with asyncio.timeout(RETRY_FOR_S), aclosing(watching(world.store, prefix, revision)) as batches:
         for number in range(5):
             writing = asyncio.create_task(put(world.other, f"{prefix}{number}"))
             async for batch in batches:
@@ -231,7 +231,7 @@ async def test_watch_reports_each_change_that_happens_while_it_runs(world: World
 
 async def test_watch_without_changes_still_reports_newer_revisions(world: World, prefix: str) -> None:
     revision = await put(world.store, prefix + "a")
-    async with asyncio.timeout(PATIENCE_S), aclosing(watching(world.store, prefix, revision)) as batches:
+    async with asyncio.timeout(RETRY_FOR_S), aclosing(watching(world.store, prefix, revision)) as batches:
         elsewhere = await put(world.other, "/elsewhere")
         async for batch in batches:
             assert batch.changes == ()
@@ -244,7 +244,7 @@ async def test_watch_reports_even_a_large_transaction_in_one_batch(world: World,
     writes = [Put(f"{prefix}{number}", b"x" * 10_000) for number in range(120)]
     last = max([(await world.store.commit([], writes)).position for _ in range(4)])  # 5 MB, too much for one message
     sizes: dict[int, int] = {}
-    async with asyncio.timeout(PATIENCE_S), aclosing(watching(world.store, prefix, start)) as batches:
+    async with asyncio.timeout(RETRY_FOR_S), aclosing(watching(world.store, prefix, start)) as batches:
         async for batch in batches:
             for revision in {change.mod_revision for change in batch.changes}:
                 assert revision not in sizes
@@ -257,7 +257,7 @@ async def test_watch_reports_even_a_large_transaction_in_one_batch(world: World,
 async def test_watch_misses_no_change_after_a_lost_connection(world: World, prefix: str) -> None:
     revision = (await world.store.read()).position.revision
     seen: list[str] = []
-    async with asyncio.timeout(PATIENCE_S), aclosing(watching(world.store, prefix, revision)) as batches:
+    async with asyncio.timeout(RETRY_FOR_S), aclosing(watching(world.store, prefix, revision)) as batches:
         for number in range(4):
             last = await put(world.other, f"{prefix}{number}")
             async for batch in batches:
@@ -294,7 +294,7 @@ async def test_watch_that_starts_in_deleted_history_gets_an_error(world: World, 
 
 async def test_watch_gets_an_error_if_history_is_deleted_while_it_is_disconnected(world: World, prefix: str) -> None:
     revision = (await world.store.read()).position.revision
-    async with asyncio.timeout(PATIENCE_S), aclosing(watching(world.store, prefix, revision)) as batches:
+    async with asyncio.timeout(RETRY_FOR_S), aclosing(watching(world.store, prefix, revision)) as batches:
         first = await put(world.other, prefix + "a")
         async for batch in batches:
             if batch.position.revision >= first:
@@ -315,7 +315,7 @@ async def test_commit_whose_answer_is_lost_has_an_unknown_outcome(world: World, 
     await world.store.read()
     world.lose_next_answer()
     with pytest.raises(OutcomeUnknown):
-        await world.store.commit([], [Put(prefix + "a", b"1")], timeout_s=PATIENCE_S)
+        await world.store.commit([], [Put(prefix + "a", b"1")], timeout_s=RETRY_FOR_S)
     assert await value_of(world.store, prefix + "a") == b"1"
 
 
@@ -343,7 +343,7 @@ async def test_deleting_the_guarded_key_prevents_the_late_execution_of_a_request
 async def test_late_answer_has_the_revision_at_which_the_data_were_read(world: World, prefix: str) -> None:
     old = await put(world.other, prefix + "a", b"old")
     world.hold_next_answer()
-    reading = asyncio.create_task(world.store.read(keys=[prefix + "a"], timeout_s=PATIENCE_S))
+    reading = asyncio.create_task(world.store.read(keys=[prefix + "a"], timeout_s=RETRY_FOR_S))
     await world.answer_is_held()
     new = await put(world.other, prefix + "a", b"new")
     world.release_answer()

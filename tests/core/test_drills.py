@@ -7,7 +7,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.decision_time import DecisionTime
 from quorate.core.drills import (
-    LIMIT_S,
+    DRILL_TIMEOUT_S,
     Ending,
     drained,
     drill_violations,
@@ -142,9 +142,9 @@ def test_scheduled_drills_take_the_nodes_in_turn(cluster: Cluster) -> None:
 
 
 def test_drill_fails_at_its_time_limit_and_says_what_has_not_happened(cluster: Cluster) -> None:
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + LIMIT_S - 1) is None
+    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S - 1) is None
     stays = Ending("failed", "the node did not execute it, or did not return in time")
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + LIMIT_S) == stays
+    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S) == stays
     cluster.assigned(2, number=2)
     idle = Ending("failed", "these groups did not work again in time: g")
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + LIMIT_S) == idle
+    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S) == idle

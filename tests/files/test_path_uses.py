@@ -229,7 +229,7 @@ def test_root_loads_no_type_below_a_directory_of_a_user(home: Path) -> None:
 
 @pytest.mark.root
 async def test_quorum_directory_of_a_user_is_refused_and_his_link_is_not_followed(home: Path, tmp_path: Path) -> None:
-    storage = Directory(home, limit_s=20)
+    storage = Directory(home, timeout_s=20)
     assert [one.code for one in await storage.check()] == ["quorum_directory_unsafe"]
     (home / "member").symlink_to(tmp_path / "safe")
     with pytest.raises(ClaimRefused, match="member is a symbolic link"):

@@ -14,14 +14,14 @@ GENEROUS_S: Final = 120.0
 LIMITS: Final = (
     "api.app.ASK_LIMIT_S",
     "api.handlers.can_run_handlers.FIRST_ANSWER_LIMIT_S",
-    "api.handlers.can_run_handlers.OTHERS_LIMIT_S",
+    "api.handlers.can_run_handlers.OTHERS_TIMEOUT_S",
     "api.listeners.identity.UNIDENTIFIED_LIMIT_S",
-    "api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S",
-    "cli.node_checks.NODES_LIMIT_S",
+    "api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S",
+    "cli.node_checks.NODES_TIMEOUT_S",
     "client.connection.FIRST_ANSWER_LIMIT_S",
-    "client.first_request.CONNECT_LIMIT_S",
-    "client.joining.CONNECT_LIMIT_S",
-    "client.links.CONNECT_LIMIT_S",
+    "client.first_request.CONNECT_TIMEOUT_S",
+    "client.joining.CONNECT_TIMEOUT_S",
+    "client.links.CONNECT_TIMEOUT_S",
     "start.ANSWER_LIMIT_S",
 )
 DIRECTORIES: Final = tuple(Path(__file__).parents[1] / name for name in ("api", "cli", "client", "node", "web"))

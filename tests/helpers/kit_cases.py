@@ -204,7 +204,7 @@ def empty_disk(image: Path) -> Iterator[str]:
 
 def prepare(lab: Lab, machine: Machine, commands: str) -> None:
     """Run the preparation of a case on a machine."""
-    done = backends.run(lab.backend, machine, ("sh", "-ec", commands), limit_s=120.0, capture=True)
+    done = backends.run(lab.backend, machine, ("sh", "-ec", commands), timeout_s=120.0, capture=True)
     assert done.returncode == 0, done.stderr
 
 

@@ -23,7 +23,7 @@ from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
 
-LIMIT_S = 200.0
+TIMEOUT_S = 200.0
 NODES = ("node1", "node2", "node3")
 WEBHOOK = """
 import http.server, socketserver
@@ -73,20 +73,20 @@ class Site(Cluster):
 
     def until_heartbeats(self, count: int) -> None:
         wanted = len(self.received("/monitor")) + count
-        until("the monitor gets heartbeats", lambda: len(self.received("/monitor")) >= wanted, LIMIT_S)
+        until("the monitor gets heartbeats", lambda: len(self.received("/monitor")) >= wanted, TIMEOUT_S)
 
     @contextlib.contextmanager
     def reported(self, *words: str) -> Iterator[None]:
         """Wait for an alert with these words. The block repairs the fault, and then each alert must end once."""
         before, heartbeats, began_s = len(self.alerts("ended")), len(self.received("/monitor")), boot_time_s()
-        until("an alert begins", lambda: len(self.alerts("began")) > before, LIMIT_S)
+        until("an alert begins", lambda: len(self.alerts("began")) > before, TIMEOUT_S)
         text = self.alerts("began")[before]["text"]
         print(f"after {boot_time_s() - began_s:.0f} s: {text}")
         assert all(word in text for word in words)
         assert len(self.received("/monitor")) <= heartbeats + 1, "only one that was under way"
         yield
         self.until_heartbeats(1)
-        until("all alerts end", lambda: len(self.alerts("ended")) >= len(self.alerts("began")), LIMIT_S)
+        until("all alerts end", lambda: len(self.alerts("ended")) >= len(self.alerts("began")), TIMEOUT_S)
         began, ended = (sorted(one["id"] for one in self.alerts(state)[before:]) for state in ("began", "ended"))
         print(f"{len(began)} began, {len(ended)} ended")
         assert began == ended == sorted(set(began))
@@ -140,7 +140,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         until(
             "the local copy has the receiver",
             lambda: "spec/alert/ops" in quorate(lab, 3, "cluster", "show-snapshot", "--json").stdout,
-            LIMIT_S,
+            TIMEOUT_S,
         )
         for node in NODES:
             lab.power_off(node)
@@ -157,7 +157,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         site.until_state(other, "down", coordinator)
         lab.power_on(other, PROGRAM)
         site.until_state(other, "up", other)  # `until_complete` would resume failover
-        until("all vote", lambda: site.scenario.all_vote(3), LIMIT_S)
+        until("all vote", lambda: site.scenario.all_vote(3), TIMEOUT_S)
         assert "failover_suspended" in str(shown(lab, "status")["problems"])
         lab.power_off(coordinator)
         with site.reported("has had no coordinator", "quorate cluster resume-failover"):

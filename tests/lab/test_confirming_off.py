@@ -16,7 +16,7 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @pytest.fixture(scope="module")
@@ -29,7 +29,7 @@ def lab() -> Iterator[Lab]:
 
 def quorate(lab: Lab, *words: str, reads: str = "") -> subprocess.CompletedProcess[str]:
     script = ("sh", "-c", 'printf %s "$0" | "$@"', reads, *PROGRAM, *words)
-    return backends.run(lab.backend, lab.machine(1), script, limit_s=LIMIT_S, capture=True)
+    return backends.run(lab.backend, lab.machine(1), script, timeout_s=TIMEOUT_S, capture=True)
 
 
 def shown(lab: Lab, name: str) -> dict[str, object]:
@@ -40,13 +40,13 @@ def shown(lab: Lab, name: str) -> dict[str, object]:
 
 @pytest.mark.soak
 def test_confirm_off_is_refused_for_a_live_node_and_declares_a_lost_node_down(lab: Lab) -> None:
-    until("all vote", lambda: all(shown(lab, f"node{n}").get("voter") for n in (1, 2, 3)), LIMIT_S)
+    until("all vote", lambda: all(shown(lab, f"node{n}").get("voter") for n in (1, 2, 3)), TIMEOUT_S)
     refused = quorate(lab, "node", "confirm-off", "node3", "--yes", "--json")
     assert refused.returncode == 2, refused.stderr
     assert {p["code"] for p in json.loads(refused.stdout)["problems"]} == {"node_not_suspected", "node_is_heard"}
 
     lab.power_off(3)
-    until("node3 is suspected", lambda: bool(shown(lab, "node3").get("suspected")), LIMIT_S)
+    until("node3 is suspected", lambda: bool(shown(lab, "node3").get("suspected")), TIMEOUT_S)
     wrong = quorate(lab, "node", "confirm-off", "node3", reads="node2\n")
     assert wrong.returncode == 2
     assert "name_differs" in wrong.stderr

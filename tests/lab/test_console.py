@@ -17,7 +17,7 @@ from quorate.lab.cluster import Lab
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 30.0
+TIMEOUT_S = 30.0
 PASSWORD = "correct horse battery"
 
 
@@ -35,7 +35,7 @@ def test_person_signs_in_with_a_link_or_a_password_and_sees_the_cluster(two_node
     address, code = console(two_nodes)
     own = {"sec-fetch-site": "same-origin"}
     with httpx2.Client(base_url=address, verify=False, trust_env=False) as browser:
-        until("the console answers", lambda: _answers(browser), LIMIT_S)
+        until("the console answers", lambda: _answers(browser), TIMEOUT_S)
         assert Path(f"/proc/{process_of(two_nodes)}").stat().st_uid != 0
         assert browser.post("/sign-in", data={"code": code}, headers=own).status_code == 303
         page = browser.get("/").text
@@ -47,7 +47,7 @@ def test_person_signs_in_with_a_link_or_a_password_and_sees_the_cluster(two_node
         assert browser.post("/sign-in", data={"name": "ann", "password": PASSWORD}, headers=own).status_code == 303
         assert "ann" in quorate_output(two_nodes, 2, "user", "list", "--sessions")
         os.kill(process_of(two_nodes), signal.SIGKILL)
-        until("the console runs again", lambda: _answers(browser), LIMIT_S)
+        until("the console runs again", lambda: _answers(browser), TIMEOUT_S)
         assert "ann" in browser.get("/").text, "the session outlives the console"
     refused = quorate(two_nodes, 1, "user", "password", "ann", "--role", "viewer", "--password-file", os.devnull)
     assert refused.returncode == 2

@@ -14,7 +14,7 @@ from quorate.lab.shared_disks import SharedDisks, path
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 
-LIMIT_S = 40.0
+TIMEOUT_S = 40.0
 DISK = path("one")
 
 
@@ -62,7 +62,7 @@ def test_status_warns_before_the_disk_is_full(cluster: Cluster) -> None:
 
     free = int(cluster.execute("node1", "df", "--block-size=1", "--output=avail", "/run/first").split()[1])
     cluster.execute("node1", "fallocate", "--length", str(free * 95 // 100), "/run/first/filler")
-    until("the status warns", warns, LIMIT_S)
+    until("the status warns", warns, TIMEOUT_S)
 
 
 @pytest.mark.shows("shared disk")
@@ -85,6 +85,6 @@ def test_disk_moves_with_its_data_only_after_its_lost_node_is_confirmed_off(
             group = shown(lab, "group", "show", "first", on=3)
             return (group.get("owner"), group.get("state")) == ("node2", "online")
 
-        until("node2 has the disk", has_moved, LIMIT_S)
+        until("node2 has the disk", has_moved, TIMEOUT_S)
         found = cluster.execute("node2", "sh", "-c", "cat /run/first/kept || true")
         check_nothing_lost({"acknowledged"} - set(found.split()))

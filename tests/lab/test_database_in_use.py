@@ -49,7 +49,7 @@ LONG_READ = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_sleep(10) FROM rep
 
 def shell(scenario: Scenario, machine: str, script: str) -> None:
     lab = scenario.lab
-    end = backends.run(lab.backend, lab.machine(machine), ("sh", "-ec", script), limit_s=60, capture=True)
+    end = backends.run(lab.backend, lab.machine(machine), ("sh", "-ec", script), timeout_s=60, capture=True)
     assert end.returncode == 0, end.stderr
 
 

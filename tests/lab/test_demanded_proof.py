@@ -10,14 +10,14 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @pytest.mark.soak
 def test_group_that_requires_fencing_waits_until_an_operator_confirms_its_node_off() -> None:
     with on_loopback("d-proof", 3) as lab:
         lab.recipe(lambda _: None, PROGRAM).bring_up()
-        until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], LIMIT_S)
+        until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], TIMEOUT_S)
         for name, level in (("bold", "lease"), ("careful", "fenced")):
             quorate_output(lab, 1, "group", "create", name, "--preferred", "node3", "--set", f"required_proof={level}")
             command = "command_line=/bin/sleep 86395.5"
@@ -27,7 +27,7 @@ def test_group_that_requires_fencing_waits_until_an_operator_confirms_its_node_o
         assert "fence_device_missing" in quorate(lab, 1, "status").stdout
 
         lab.power_off(3)
-        until("the other one has left", lambda: shown(lab, "group", "show", "bold").get("owner") != "node3", LIMIT_S)
+        until("the other one has left", lambda: shown(lab, "group", "show", "bold").get("owner") != "node3", TIMEOUT_S)
         group = shown(lab, "group", "show", "careful")
         assert (group["owner"], shown(lab, "node", "show", "node3")["proof"]) == ("node3", "lease_over")
         assert "the proof 'fenced'" in quorate_output(lab, 1, "explain", "group", "careful")
@@ -40,5 +40,5 @@ def test_group_that_requires_fencing_waits_until_an_operator_confirms_its_node_o
             lambda: (
                 (now := shown(lab, "group", "show", "careful")).get("owner") != "node3" and now.get("state") == "online"
             ),
-            LIMIT_S,
+            TIMEOUT_S,
         )

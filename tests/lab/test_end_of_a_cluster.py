@@ -18,7 +18,7 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @pytest.fixture(scope="module")
@@ -56,22 +56,24 @@ def test_cluster_and_node_can_be_renamed_while_groups_run(lab: Lab) -> None:
     # Its certificate has the name with which the node joined. Node 1 still accepts it, and forwards requests to it.
     quorate_output(lab, 1, "node", "stop", "annex", "--wait")
     lab.recipe(lambda _: None, PROGRAM).run(lab.machine(2))
-    until("both nodes are up", lambda: node_states(lab) == {"node1": "up", "annex": "up"}, LIMIT_S)
+    until("both nodes are up", lambda: node_states(lab) == {"node1": "up", "annex": "up"}, TIMEOUT_S)
 
 
 @pytest.mark.conformance("CF-16", "CF-15")
 def test_cluster_stop_ends_every_node_and_groups_return_after_the_next_start(lab: Lab) -> None:
     quorate_output(lab, 2, "cluster", "stop", "--wait")
-    until("both have ended", lambda: values(lab) == [3, 3], LIMIT_S)
+    until("both have ended", lambda: values(lab) == [3, 3], TIMEOUT_S)
     assert lab.backend.processes(lab.machine(1)) == lab.backend.processes(lab.machine(2)) == []
     logs = [(lab.directory / f"node{n}/root/var/log/quorate/service.log").read_text() for n in (1, 2)]
     assert all("could not leave in time" not in log for log in logs), "both could write that they left"
     for number in (1, 2):
         lab.recipe(lambda _: None, PROGRAM).run(lab.machine(number))
     until(
-        "what was online is online again", lambda: shown(lab, "group", "show", "app").get("state") == "online", LIMIT_S
+        "what was online is online again",
+        lambda: shown(lab, "group", "show", "app").get("state") == "online",
+        TIMEOUT_S,
     )
-    until("both nodes are up", lambda: node_states(lab) == {"node1": "up", "annex": "up"}, LIMIT_S)
+    until("both nodes are up", lambda: node_states(lab) == {"node1": "up", "annex": "up"}, TIMEOUT_S)
 
 
 @pytest.mark.conformance("CF-14", "CF-15")
@@ -79,7 +81,7 @@ def test_cluster_destroy_leaves_every_machine_without_a_cluster(lab: Lab) -> Non
     assert "destruction_not_confirmed" in quorate(lab, 1, "cluster", "destroy").stderr
     assert node_states(lab) == {"node1": "up", "annex": "up"}
     quorate_output(lab, 1, "cluster", "destroy", "--yes", "--wait", "--reason", "moved out")
-    until("both machines are nothing", lambda: values(lab) == [1, 1], LIMIT_S)
+    until("both machines are nothing", lambda: values(lab) == [1, 1], TIMEOUT_S)
     assert lab.backend.processes(lab.machine(1)) == lab.backend.processes(lab.machine(2)) == []
     kept = lab.directory / "node2/root/var/lib/quorate.retired-node-2/identity.json"
     assert kept.exists()

@@ -24,7 +24,7 @@ from quorate.runtime.tls_socket import TlsSocket
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 REFUSALS = {"SSLV3_ALERT_BAD_CERTIFICATE", "TLSV1_ALERT_UNKNOWN_CA"}
 
 
@@ -41,7 +41,7 @@ def refused(lab: Lab, number: int, *words: str) -> str:
 
 
 def until_voting(lab: Lab, *names: str, asked: int = 1) -> None:
-    until(f"{names} vote", lambda: voters_up(lab, asked) == list(names), LIMIT_S)
+    until(f"{names} vote", lambda: voters_up(lab, asked) == list(names), TIMEOUT_S)
 
 
 def root(lab: Lab, number: int) -> Path:
@@ -63,13 +63,13 @@ def without_node3(lab: Lab) -> None:
     quorate_output(lab, 1, "cluster", "set", "AddEvictDelay=0")
     if "node3" in node_states(lab, 1):
         quorate_output(lab, 1, "node", "evict", "node3", "--wait")
-    until("the machine has stepped aside", lambda: ended(lab, 3), LIMIT_S)
+    until("the machine has stepped aside", lambda: ended(lab, 3), TIMEOUT_S)
 
     def has_new_keys() -> bool:
         status = shown(lab, "status")
         return bool(status) and "keys_being_replaced" not in str(status["problems"])
 
-    until("the keys are replaced", has_new_keys, LIMIT_S)  # two voters have no majority while one of them restarts
+    until("the keys are replaced", has_new_keys, TIMEOUT_S)  # two voters have no majority while one of them restarts
 
 
 def accepted(lab: Lab, number: int) -> str:
@@ -129,7 +129,7 @@ def test_evicted_node_that_is_up_moves_its_groups_away_and_leaves_the_cluster(la
     assert node_states(lab, 1) == {"node1": "up", "node2": "up"}
     group = json.loads(quorate_output(lab, 1, "group", "show", "app", "--json"))
     assert (group["state"], group["owner"], group["preferred_owners"]) == ("online", "node2", ["node2"])
-    until("the machine has stepped aside", lambda: ended(lab, 3), LIMIT_S)
+    until("the machine has stepped aside", lambda: ended(lab, 3), TIMEOUT_S)
     (name,) = kept(lab, 3)
     assert name == "quorate.retired-node-3"
     started = quorate(lab, 3, "node", "run")
@@ -139,7 +139,7 @@ def test_evicted_node_that_is_up_moves_its_groups_away_and_leaves_the_cluster(la
     address = f"a={lab.machine(3).loopback_address}/8"
     words = (*PROGRAM, "node", "join", token, "--node-name", "node3", "--network", address)
     with pytest.raises(subprocess.TimeoutExpired) as waited:
-        backends.run(lab.backend, lab.machine(3), words, limit_s=3.0, capture=True)
+        backends.run(lab.backend, lab.machine(3), words, timeout_s=3.0, capture=True)
     assert b"the next machine can join in" in (waited.value.stderr or b"")
 
 
@@ -167,7 +167,7 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
     forged = sign_as(lab, 3, tmp_path)
     assert opens_database(lab, 1, *forged) == [True, True], "whoever has a node's keys can sign for any node"
     lab.power_off(3)
-    until("node3 is down", lambda: node_states(lab, 1)["node3"] == "down", LIMIT_S)
+    until("node3 is down", lambda: node_states(lab, 1)["node3"] == "down", TIMEOUT_S)
     assert "store_would_lose_majority" in refused(lab, 1, "node", "evict", "node2"), "one of two would be up"
     quorate_output(lab, 1, "node", "evict", "node3", "--wait", "--reason", "burnt")
     until_voting(lab, "node1", "node2")
@@ -175,14 +175,16 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
     until(
         "the keys that the machine has are refused",
         lambda: previous not in accepted(lab, 1) + accepted(lab, 2),
-        LIMIT_S,
+        TIMEOUT_S,
     )
     for number in (1, 2):
-        until("its certificates open nothing", lambda n=number: opens_database(lab, n, *forged) == [False] * 2, LIMIT_S)  # type: ignore[misc]
+        until(
+            "its certificates open nothing", lambda n=number: opens_database(lab, n, *forged) == [False] * 2, TIMEOUT_S
+        )  # type: ignore[misc]
     status = json.loads(quorate_output(lab, 1, "status", "--json"))
     assert status["store"]["voters"] == ["node1", "node2"]
     lab.power_on(3, PROGRAM)
-    until("the machine has stepped aside", lambda: ended(lab, 3), LIMIT_S)
+    until("the machine has stepped aside", lambda: ended(lab, 3), TIMEOUT_S)
     assert node_states(lab, 1) == {"node1": "up", "node2": "up"}
     log = (root(lab, 3) / "var/log/quorate/service.log").read_text()
     assert "was evicted from cluster" in log
@@ -196,7 +198,7 @@ def test_coordinator_can_be_evicted_but_the_last_node_cannot(lab: Lab) -> None:
     run_program(lab, "kept", "/bin/sleep 86393.5", "--preferred", "node1", resource="kept")
     quorate_output(lab, 1, "node", "evict", "node1", "--wait")  # node1 is the coordinator, and evicts itself
     assert node_states(lab, 2) == {"node2": "up"}
-    until("the machine has stepped aside", lambda: ended(lab, 1), LIMIT_S)
+    until("the machine has stepped aside", lambda: ended(lab, 1), TIMEOUT_S)
     group = json.loads(quorate_output(lab, 2, "group", "show", "kept", "--json"))
     assert (group["state"], group["owner"]) == ("online", "node2")
     assert "last_node" in refused(lab, 2, "node", "evict", "node2", "--force")

@@ -12,7 +12,7 @@ from quorate.lab.cluster import Lab
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 TYPE = "misbehaving_types:WillNotEnd"
 
 
@@ -45,14 +45,14 @@ def test_group_does_not_move_until_its_resource_can_stop(lab: Lab) -> None:
     assert "resource_does_not_stop" in quorate_output(lab, 1, "status")
     assert "made up its mind" in quorate_output(lab, 1, "explain", "group", "app")
     obstacle(lab).unlink()
-    until("it has moved", lambda: stands(lab, "node3"), LIMIT_S)
+    until("it has moved", lambda: stands(lab, "node3"), TIMEOUT_S)
 
 
 def test_blocked_move_completes_when_the_stop_failure_action_becomes_end(lab: Lab) -> None:
     obstacle(lab).touch()
     assert quorate(lab, 1, "group", "move", "app", "--to", "node2", "--wait").returncode != 0
     quorate_output(lab, 1, "resource", "set", "part", "--stop-failure-action", "end")
-    until("it has moved", lambda: stands(lab, "node2"), LIMIT_S)
+    until("it has moved", lambda: stands(lab, "node2"), TIMEOUT_S)
     obstacle(lab).unlink()
 
 
@@ -62,8 +62,10 @@ def test_stop_failure_action_fence_moves_the_group_and_readmits_its_node(lab: La
     obstacle(lab).touch()
     quorate_output(lab, 1, "group", "move", "app", "--to", "node3")
     until(
-        "it runs elsewhere", lambda: not stands(lab, "node2") and any(stands(lab, f"node{n}") for n in (1, 3)), LIMIT_S
+        "it runs elsewhere",
+        lambda: not stands(lab, "node2") and any(stands(lab, f"node{n}") for n in (1, 3)),
+        TIMEOUT_S,
     )
     obstacle(lab).unlink()
-    until("node2 is back", lambda: shown(lab, "node", "show", "node2").get("state") == "up", LIMIT_S)
+    until("node2 is back", lambda: shown(lab, "node", "show", "node2").get("state") == "up", TIMEOUT_S)
     assert shown(lab, "node", "show", "node2")["incarnation"] != previous

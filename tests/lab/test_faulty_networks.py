@@ -29,7 +29,7 @@ from quorate.wire.backup_archive import read_archive
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 NODES = ("node1", "node2", "node3")
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 TABLE = """table inet faulty {{
   chain arriving {{
     type filter hook input priority -200
@@ -71,28 +71,28 @@ def problems(cluster: Cluster, asked: str = "node1") -> dict[str, str]:
 
 def until_told(cluster: Cluster, code: str, asked: str = "node1") -> str:
     """Wait until the status has that problem; return its text."""
-    until(f"the status tells {code}", lambda: code in problems(cluster, asked), LIMIT_S)
+    until(f"the status tells {code}", lambda: code in problems(cluster, asked), TIMEOUT_S)
     return problems(cluster, asked)[code]
 
 
 def until_named(cluster: Cluster, code: str, named: str) -> None:
     """Wait until the status shows this problem with exactly this text."""
     with contextlib.suppress(AssertionError):
-        until(named, lambda: problems(cluster).get(code) == named, LIMIT_S)
+        until(named, lambda: problems(cluster).get(code) == named, TIMEOUT_S)
     assert problems(cluster).get(code) == named
 
 
 def until_healthy(cluster: Cluster) -> None:
     """Wait until the status shows no problem."""
     with contextlib.suppress(AssertionError):
-        until("the status is clean", lambda: not problems(cluster), LIMIT_S)
+        until("the status is clean", lambda: not problems(cluster), TIMEOUT_S)
         return
     assert problems(cluster) == {}
 
 
 def until_all_vote(cluster: Cluster) -> None:
     """Wait until every node has its vote."""
-    until("every node votes", lambda: cluster.scenario.all_vote(len(NODES)), LIMIT_S)
+    until("every node votes", lambda: cluster.scenario.all_vote(len(NODES)), TIMEOUT_S)
 
 
 def voters_up(cluster: Cluster) -> list[str]:
@@ -106,7 +106,9 @@ def stop(cluster: Cluster, node: str) -> None:
     """Stop a node cleanly, and wait for its end."""
     cluster.scenario.cli(node, "node", "stop", node, "--wait")
     machine = cluster.lab.machine(node)
-    until(f"{node} has ended", lambda: not backends.processes_by_role(cluster.lab.backend.processes(machine)), LIMIT_S)
+    until(
+        f"{node} has ended", lambda: not backends.processes_by_role(cluster.lab.backend.processes(machine)), TIMEOUT_S
+    )
 
 
 @variant
@@ -117,7 +119,7 @@ def test_service_address_is_announced_again_after_a_cut_network_has_healed(clust
         listener = hear_announcements("net-client", ADDRESS, len(ANNOUNCE_AFTER_S), 18)
         heard = pool.submit(cluster.execute, "client", *listener)
         cluster.lab.cut(PREFERRED_NODE, "others", networks=("b",))
-        until("the status shows the cut", lambda: bool(problems(cluster)), LIMIT_S)
+        until("the status shows the cut", lambda: bool(problems(cluster)), TIMEOUT_S)
         cluster.lab.heal()
         heard.result()
         until_healthy(cluster)
@@ -193,7 +195,7 @@ def test_status_names_the_cause_if_a_firewall_keeps_a_node_from_joining(cluster:
         cluster.run_node("node3")
         told = until_told(cluster, "joining_node_not_heard")
         assert "node3 cannot be admitted: its heartbeats do not reach" in told
-        until("its member of the store serves, and counts", lambda: voters_up(cluster) == list(NODES), LIMIT_S)
+        until("its member of the store serves, and counts", lambda: voters_up(cluster) == list(NODES), TIMEOUT_S)
     until_all_vote(cluster)
 
 
@@ -240,8 +242,8 @@ def test_no_acknowledged_change_is_lost_when_all_nodes_lose_power(cluster: Clust
             cluster.lab.power_on(node, PROGRAM)
         disk = state(cluster, "node3") / "store"
         if older:
-            until("the older member is put aside", lambda: bool(list(disk.glob("*.retired-*"))), 2 * LIMIT_S)
-        until("every node votes", lambda: cluster.scenario.all_vote(len(NODES)), 2 * LIMIT_S)
+            until("the older member is put aside", lambda: bool(list(disk.glob("*.retired-*"))), 2 * TIMEOUT_S)
+        until("every node votes", lambda: cluster.scenario.all_vote(len(NODES)), 2 * TIMEOUT_S)
         assert "write 4" in cluster.scenario.cli("node3", "group", "show", GROUP, "--json")
         retired = list(disk.glob("*.retired-*"))
         assert bool(retired) == older, "only an older disk is replaced"
@@ -258,13 +260,13 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         for number in range(20):
             cluster.scenario.cli("node1", "group", "set", GROUP, f"description=lost {number}")
         until_known_as_older(cluster, copy / "store/node-1", 1, "node2")
-        until("node2 has copied the changes", lambda: "lost 19" in copied_values(cluster, "node2"), LIMIT_S)
+        until("node2 has copied the changes", lambda: "lost 19" in copied_values(cluster, "node2"), TIMEOUT_S)
         for node in NODES:
             cluster.lab.power_off(node)
         set_back(cluster, "node1", copy)
         for node in ("node1", "node3"):
             cluster.lab.power_on(node, PROGRAM)
-        until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
+        until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * TIMEOUT_S)
         cluster.lab.power_on("node2", PROGRAM)
         told = until_told(cluster, "store_member_ahead")
         assert "its disk has changes that the cluster database does not have" in told
@@ -292,11 +294,11 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
         for number in range(5):
             cluster.scenario.cli("node1", "group", "set", GROUP, f"description=before {number}")
         cluster.lab.power_off("node1")
-        until("node1 is missed", lambda: cluster.states("node3").get("node1") == "down", LIMIT_S)
+        until("node1 is missed", lambda: cluster.states("node3").get("node1") == "down", TIMEOUT_S)
         cluster.lab.power_off("node2")
         copy = take_snapshot(cluster, "node2")
         cluster.lab.power_on("node2", PROGRAM)
-        until("the database takes changes", lambda: describes(cluster, "node3", "lost"), LIMIT_S)
+        until("the database takes changes", lambda: describes(cluster, "node3", "lost"), TIMEOUT_S)
         for number in range(3):  # these changes are newer than the copy of the database
             cluster.scenario.cli("node3", "group", "set", GROUP, f"description=lost {number}")
         for node in ("node2", "node3"):
@@ -304,7 +306,7 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
         set_back(cluster, "node2", copy)
         for node in ("node2", "node1"):
             cluster.lab.power_on(node, PROGRAM)
-        until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
+        until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * TIMEOUT_S)
         cluster.lab.power_on("node3", PROGRAM)
         assert "its disk has changes that the cluster database does not have" in until_told(
             cluster, "store_member_ahead"
@@ -344,7 +346,7 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
             )
         cluster.lab.power_off("node2")
         set_back(cluster, "node2", own)
-        until("the copy is forgotten", lambda: "node_claimed_twice" not in problems(cluster), LIMIT_S)
+        until("the copy is forgotten", lambda: "node_claimed_twice" not in problems(cluster), TIMEOUT_S)
         assert cluster.states("node1").get("node3") == "up"
         assert cluster.owners_since(began_s) == [], "the original keeps its groups"
         assert previous_members(cluster, "node3") == retired, "and its member of the store"
@@ -373,7 +375,7 @@ def until_known_as_older(cluster: Cluster, copy: Path, member: int, *nodes: str)
         seen = load_seen(state(cluster, node) / "seen-members.json").get(member)
         return seen is not None and copied.is_older_than(seen)
 
-    until(f"{nodes} know of newer data", lambda: all(map(knows_more, nodes)), LIMIT_S)
+    until(f"{nodes} know of newer data", lambda: all(map(knows_more, nodes)), TIMEOUT_S)
 
 
 def copied_values(cluster: Cluster, node: str) -> str:

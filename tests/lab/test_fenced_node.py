@@ -18,7 +18,7 @@ from quorate.node.config.paths import ROOT_ENVIRONMENT
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @pytest.fixture(scope="module")
@@ -41,13 +41,13 @@ def know_agents(lab: Lab, directory: Path) -> None:
 
 def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab) -> None:
     short = lab.directory.parent
-    until("all vote", lambda: all(shown(lab, "node", "show", f"node{n}").get("voter") for n in (1, 2, 3)), LIMIT_S)
+    until("all vote", lambda: all(shown(lab, "node", "show", f"node{n}").get("voter") for n in (1, 2, 3)), TIMEOUT_S)
     know_agents(lab, short / "agents")
     (short / "7").write_text("on")
     (short / "pin").write_text("hidden words\n")
     words = ["fence", "create", "pdu", "--agent", "fence_of_tests", "--node", "node3=7"]
     words += ["--set", f"folder={short}", "--secret-file", f"pin={short}/pin"]
-    until("its service is back", lambda: bool(shown(lab, "fence", "list")), LIMIT_S)
+    until("its service is back", lambda: bool(shown(lab, "fence", "list")), TIMEOUT_S)
     created = quorate(lab, 1, *words)
     assert created.returncode == 0, created.stderr
     assert created.stderr == "", "the agent is found on this node"
@@ -62,14 +62,14 @@ def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab
     made = quorate(lab, 1, "resource", "create", "app", *words, "--secret-file", f"secret_environment={short}/env")
     assert made.returncode == 0, made.stderr
     assert quorate(lab, 1, "group", "start", "app", "--wait").returncode == 0
-    until("the program has its secret", lambda: (short / "seen").read_text() == "hidden\n", LIMIT_S)
+    until("the program has its secret", lambda: (short / "seen").read_text() == "hidden\n", TIMEOUT_S)
 
     lab.power_off(3)
-    until("node3 is down", lambda: shown(lab, "node", "show", "node3").get("state") == "down", LIMIT_S)
+    until("node3 is down", lambda: shown(lab, "node", "show", "node3").get("state") == "down", TIMEOUT_S)
     node = shown(lab, "node", "show", "node3")
     assert (node["proof"], str(node["attestation"]).startswith("fenced by pdu")) == ("fenced", True)
     assert (short / "7").read_text() == "off"
-    until("the call is written down", lambda: bool(shown(lab, "fence", "list", "pdu").get("history")), LIMIT_S)
+    until("the call is written down", lambda: bool(shown(lab, "fence", "list", "pdu").get("history")), TIMEOUT_S)
     page = quorate(lab, 1, "fence", "list", "pdu").stdout
     assert "hidden" not in page
     assert "(set)" in page

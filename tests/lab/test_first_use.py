@@ -33,7 +33,7 @@ def lab() -> Iterator[Lab]:
 
 
 def shell(lab: Lab, machine: str | int, command: str) -> str:
-    done = backends.run(lab.backend, lab.machine(machine), ("sh", "-c", command), limit_s=120.0, capture=True)
+    done = backends.run(lab.backend, lab.machine(machine), ("sh", "-c", command), timeout_s=120.0, capture=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -56,7 +56,7 @@ def start_ssh_servers(lab: Lab) -> None:
 def create(lab: Lab, answer: str = "yes", hosts: str = "root@node1 root@node2 root@node3") -> tuple[int, str]:
     """Run the command on node1. Return its exit status and all that it prints."""
     command = f"echo {answer} | quorate cluster create alpha {hosts} --client-network front=10.77.9.0/24 2>&1"
-    done = backends.run(lab.backend, lab.machine(1), ("sh", "-c", command), limit_s=300.0, capture=True)
+    done = backends.run(lab.backend, lab.machine(1), ("sh", "-c", command), timeout_s=300.0, capture=True)
     print(done.stdout)
     return done.returncode, done.stdout
 

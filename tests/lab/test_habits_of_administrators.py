@@ -37,7 +37,7 @@ pytestmark = [
     ),
 ]
 
-LIMIT_S = 45.0
+TIMEOUT_S = 45.0
 TRIED = {name: one for name, one in HABITS.items() if isinstance(one, Habits)}
 
 
@@ -52,7 +52,7 @@ def lab(tmp_path: Path) -> Iterator[Lab]:
 
 def succeeds(lab: Lab, command: str) -> bool:
     words = ("sh", "-c", f"({command}) >/tmp/said 2>&1 </dev/null")  # a daemon would keep a pipe open
-    return backends.run(lab.backend, lab.machine(1), words, limit_s=60).returncode == 0
+    return backends.run(lab.backend, lab.machine(1), words, timeout_s=60).returncode == 0
 
 
 @pytest.mark.parametrize("name", TRIED)
@@ -75,7 +75,7 @@ def test_type_is_under_control_after_the_commands_of_its_program(lab: Lab, name:
         for command in ("true", habits.reload, habits.restart, habits.stop):
             if isinstance(command, str):
                 print("$", command, succeeds(lab, command), Path(root, "tmp/said").read_text())
-                until(f"it is under control after: {command}", is_under_control, LIMIT_S)
+                until(f"it is under control after: {command}", is_under_control, TIMEOUT_S)
     finally:
         print(quorate(lab, 1, "status").stdout, quorate(lab, 1, "logs", "g/r").stdout)
     run_long(lab, "group", "stop", "g", "--wait")

@@ -20,13 +20,15 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.
 
 PAGE = (Path(__file__).parents[2] / "docs/howto/copies.md").read_text()
 NODES = (1, 2, 3)
-LIMIT_S = 90.0
+TIMEOUT_S = 90.0
 FILE = "/etc/haproxy/haproxy.cfg"
 FRONT_END = "frontend web\n  bind :80\n  http-request return status 200 content-type text/plain string {}\n"
 
 
 def output(lab: Lab, machine: int | str, command: str) -> str:
-    return backends.run(lab.backend, lab.machine(machine), ("sh", "-c", command), limit_s=LIMIT_S, capture=True).stdout
+    return backends.run(
+        lab.backend, lab.machine(machine), ("sh", "-c", command), timeout_s=TIMEOUT_S, capture=True
+    ).stdout
 
 
 def answering(lab: Lab) -> int:
@@ -47,14 +49,14 @@ def until_whole(lab: Lab, node: int) -> None:
         done = quorate(lab, node, "group", "show", "proxy", "--json")
         return done.returncode == 0 and json.loads(done.stdout)["copies"]["working"] == 3
 
-    until("HAProxy works on all nodes", is_whole, LIMIT_S)
+    until("HAProxy works on all nodes", is_whole, TIMEOUT_S)
 
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     with with_systemd("haproxy", 3) as made:
         made.recipe(lambda _: None).bring_up()
-        until("all nodes vote", lambda: len(voters_up(made)) == 3, LIMIT_S)
+        until("all nodes vote", lambda: len(voters_up(made)) == 3, TIMEOUT_S)
         for node in NODES:  # as after the installation: the unit is enabled, and runs
             output(made, node, f"printf '{FRONT_END.format(node)}' >>{FILE}; cp {FILE} {FILE}.good")
             output(made, node, "systemctl enable haproxy; systemctl restart haproxy")
@@ -62,7 +64,7 @@ def lab() -> Iterator[Lab]:
         recipe = PAGE.partition("Then run on any node:\n\n")[2].partition("\n\n")[0]
         for line in recipe.replace("192.0.2.10", ADDRESS).replace("192.0.2.1", gateway).splitlines():
             quorate_output(made, 1, *shlex.split(line)[1:])
-        until("the check has passed", lambda: "node3" in quorate_output(made, 1, "node", "check", "list"), LIMIT_S)
+        until("the check has passed", lambda: "node3" in quorate_output(made, 1, "node", "check", "list"), TIMEOUT_S)
         yield made
 
 
@@ -71,13 +73,13 @@ class Move:
 
     def __init__(self, lab: Lab) -> None:
         until_whole(lab, 1)
-        until("the address answers", lambda: answering(lab) != 0, LIMIT_S)
+        until("the address answers", lambda: answering(lab) != 0, TIMEOUT_S)
         self._lab, self.owner = lab, answering(lab)
         self.others = [node for node in NODES if node != self.owner]
         self._processes, self._number = processes(lab, *self.others), assignment(lab, self.others[0])
 
     def has_happened(self) -> None:
-        until("another node responds", lambda: answering(self._lab) in self.others, LIMIT_S)
+        until("another node responds", lambda: answering(self._lab) in self.others, TIMEOUT_S)
         assert "proxy-address runs on" in quorate_output(self._lab, self.others[0], "explain", "group", "proxy-address")
 
     def was_the_only_one(self, assignments: int = 2) -> None:
@@ -98,7 +100,7 @@ def test_crash_of_haproxy_moves_nothing(lab: Lab) -> None:
     owner, number = answering(lab), assignment(lab, 1)
     before = processes(lab, owner)
     output(lab, owner, "systemctl kill -s KILL haproxy")
-    until("HAProxy is back", lambda: processes(lab, owner) not in (before, ["0"]) and answering(lab) != 0, LIMIT_S)
+    until("HAProxy is back", lambda: processes(lab, owner) not in (before, ["0"]) and answering(lab) != 0, TIMEOUT_S)
     until_whole(lab, 1)
     assert (answering(lab), assignment(lab, 1)) == (owner, number)
 
@@ -147,7 +149,7 @@ def test_node_that_was_cut_off_runs_its_copy_again(lab: Lab) -> None:
     move = Move(lab)
     for other in move.others:
         lab.cut(f"node{move.owner}", f"node{other}")
-    until("another node has the group", lambda: has_taken_over(lab, move), LIMIT_S)
+    until("another node has the group", lambda: has_taken_over(lab, move), TIMEOUT_S)
     lab.heal()
     move.has_happened()
     move.was_the_only_one(assignments=1)

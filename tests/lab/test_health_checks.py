@@ -15,7 +15,7 @@ from quorate.lab.cluster import Lab
 
 pytestmark = [pytest.mark.etcd, pytest.mark.root]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 GROUP = "checked"
 
 
@@ -41,13 +41,13 @@ def test_wrong_check_only_warns_and_proven_check_protects_after_a_failover(lab: 
     assert "No such file" in answer.stderr
     assert "health_check_never_passed" in quorate_output(lab, 1, "status")
     healthy.touch()
-    until("the check passes", lambda: group(lab)["resources"][0]["health_check"] == "passes", LIMIT_S)
+    until("the check passes", lambda: group(lab)["resources"][0]["health_check"] == "passes", TIMEOUT_S)
     assert (group(lab)["owner"], group(lab)["failures"]) == ("node1", {"this_node": 0, "other_nodes": 0})
 
     healthy.unlink()  # the check has never passed on node2
-    until("late retries fail on node2", lambda: _fails_again_on_node2(group(lab)), LIMIT_S)
+    until("late retries fail on node2", lambda: _fails_again_on_node2(group(lab)), TIMEOUT_S)
     healthy.touch()
-    until("the group is back by itself", lambda: group(lab)["resources"][0]["health_check"] == "passes", LIMIT_S)
+    until("the group is back by itself", lambda: group(lab)["resources"][0]["health_check"] == "passes", TIMEOUT_S)
     assert (group(lab)["owner"], group(lab)["failovers"]) == ("node2", 1)
 
 

@@ -26,7 +26,7 @@ from quorate.node.config.paths import ROOT_ENVIRONMENT
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 SURVIVORS = (1, 2)
 
 
@@ -65,12 +65,12 @@ def switch(pids: list[int], fault: Fault) -> None:
 @contextlib.contextmanager
 def failover_during(lab: Lab, fault: Fault) -> Iterator[None]:
     """Let node3 fail with the group while the services of the other nodes have this fault."""
-    until("all vote", lambda: len(shown(lab, "status").get("store", {}).get("voters_up", ())) == 3, LIMIT_S)
+    until("all vote", lambda: len(shown(lab, "status").get("store", {}).get("voters_up", ())) == 3, TIMEOUT_S)
     quorate_output(lab, 1, "group", "move", "app", "--to", "node3", "--wait")
     pids, before = services(lab), starts(lab)
     switch(pids, fault)
     lab.power_off(3)
-    until("the group starts on another node", lambda: starts(lab) > before, LIMIT_S)
+    until("the group starts on another node", lambda: starts(lab) > before, TIMEOUT_S)
     yield
     assert services(lab) == pids, "no service has ended"
     switch(pids, "none")
@@ -89,8 +89,8 @@ def test_group_fails_over_while_every_task_that_is_not_essential_raises_errors(l
         for task in ("alerts", "fencing", "member health", "resource types", "votes"):
             assert f"{task} (BrokenOnPurpose)" in failed_tasks(lab, 1)
         assert shown(lab, "incident", "list")["incidents"] == []
-    until("the tasks work again", lambda: bool(shown(lab, "incident", "list")["incidents"]), LIMIT_S)
-    until("the other node has reported its errors", lambda: bool(failed_tasks(lab, 2)), LIMIT_S)
+    until("the tasks work again", lambda: bool(shown(lab, "incident", "list")["incidents"]), TIMEOUT_S)
+    until("the other node has reported its errors", lambda: bool(failed_tasks(lab, 2)), TIMEOUT_S)
     lab.power_on(3, PROGRAM)
 
 
@@ -103,11 +103,11 @@ def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab:
             print(f'fence_agents = "{short}/agents"', file=file)
     for node in (*SURVIVORS, 3):  # the services read the folder of the agents at their start
         lab.kill(node, ["service"])
-    until("the services are back", lambda: len(services(lab)) == 2 and bool(shown(lab, "fence", "list")), LIMIT_S)
+    until("the services are back", lambda: len(services(lab)) == 2 and bool(shown(lab, "fence", "list")), TIMEOUT_S)
     (short / "7").write_text("on")
     (short / "pin").write_text("hidden words\n")
     words = ("--node", "node3=7", "--set", f"folder={short}", "--secret-file", f"pin={short}/pin")
     quorate_output(lab, 1, "fence", "create", "pdu", "--agent", "fence_of_tests", *words)
     with failover_during(lab, "full pools"):
-        until("the agent has switched node3 off", lambda: (short / "7").read_text() == "off", LIMIT_S)
-    until("that is recorded", lambda: shown(lab, "node", "show", "node3").get("proof") == "fenced", LIMIT_S)
+        until("the agent has switched node3 off", lambda: (short / "7").read_text() == "off", TIMEOUT_S)
+    until("that is recorded", lambda: shown(lab, "node", "show", "node3").get("proof") == "fenced", TIMEOUT_S)

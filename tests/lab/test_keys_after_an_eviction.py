@@ -18,7 +18,7 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
-LIMIT_S = 90.0
+TIMEOUT_S = 90.0
 
 
 @pytest.fixture(scope="module")
@@ -36,7 +36,7 @@ def from_outside(home: Path) -> int:
 
 
 def test_node_that_was_off_and_administrator_reconnect_after_keys_are_replaced(lab: Lab, tmp_path: Path) -> None:
-    until("four nodes vote", lambda: len(voters_up(lab)) == 4, LIMIT_S)
+    until("four nodes vote", lambda: len(voters_up(lab)) == 4, TIMEOUT_S)
     profiles = tmp_path / ".config/quorate/profiles"
     profiles.mkdir(parents=True)
     quorate_output(
@@ -46,12 +46,12 @@ def test_node_that_was_off_and_administrator_reconnect_after_keys_are_replaced(l
     accepted = [lab.directory / f"node{n}/root/var/lib/quorate/pki/node-ca.pem" for n in (1, 2, 4)]
     previous = accepted[0].read_text()
     lab.power_off(2)
-    until("node2 is missed", lambda: voters_up(lab) == ["node1", "node3", "node4"], LIMIT_S)
+    until("node2 is missed", lambda: voters_up(lab) == ["node1", "node3", "node4"], TIMEOUT_S)
     quorate_output(lab, 1, "node", "evict", "node3", "--wait")
-    until("node1 refuses the old keys", lambda: previous not in accepted[0].read_text(), LIMIT_S)
-    until("node4 refuses the old keys", lambda: previous not in accepted[2].read_text(), LIMIT_S)
+    until("node1 refuses the old keys", lambda: previous not in accepted[0].read_text(), TIMEOUT_S)
+    until("node4 refuses the old keys", lambda: previous not in accepted[2].read_text(), TIMEOUT_S)
     assert previous in accepted[1].read_text(), "node2 was off"
     assert from_outside(tmp_path) == 0, "her certificate was signed with a key that is gone"
     lab.power_on(2, PROGRAM)
-    until("node2 votes again", lambda: voters_up(lab) == ["node1", "node2", "node4"], LIMIT_S)
+    until("node2 votes again", lambda: voters_up(lab) == ["node1", "node2", "node4"], TIMEOUT_S)
     assert previous not in accepted[1].read_text()

@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterator
 
 import pytest
-from real_nodes.forcing import LIMIT_S
+from real_nodes.forcing import TIMEOUT_S
 from real_nodes.made_labs import namespaced, on_loopback, quorate_output, run_program
 from real_nodes.under_watch import Cluster, until
 from real_nodes.witness_hosts import Witness
@@ -26,7 +26,7 @@ def keeping_lease(cluster: Cluster, node: str = "node1") -> Iterator[None]:
     before = cluster.lease(node)
     yield
     later_s = boot_time_s() + ALONE_LEASE_S
-    until("the lease is renewed", lambda: cluster.lease(node).lease_until_s > later_s, LIMIT_S)
+    until("the lease is renewed", lambda: cluster.lease(node).lease_until_s > later_s, TIMEOUT_S)
     after = cluster.lease(node)
     assert (after.incarnation_hash, after.suspended_s) == (before.incarnation_hash, before.suspended_s)
 

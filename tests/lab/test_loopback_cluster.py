@@ -28,7 +28,7 @@ from quorate.runtime.process_setup import NICE
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 SLEEPER = "/bin/sleep 86399.5"
 HELPER = "/bin/sleep 86398.25"
 
@@ -101,7 +101,7 @@ def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
         return dict(json.loads(quorate_output(lab, 1, "group", "show", "new", "--json")))
 
     quorate_output(lab, 2, "group", "create", "new")
-    until("it has an owner", lambda: new()["owner"] in {"node1", "node2"}, LIMIT_S)
+    until("it has an owner", lambda: new()["owner"] in {"node1", "node2"}, TIMEOUT_S)
     assert (new()["state"], new()["resources"]) == ("offline", [])
     listed = json.loads(quorate_output(lab, 1, "config", "show", "group", "new", "--json"))["objects"][0]["properties"]
     assert [one["value"] for one in listed if one["alias"] == "GroupType"] == [9999]
@@ -165,12 +165,12 @@ def test_resource_with_its_own_host_restarts_when_that_host_is_killed(lab: Lab) 
     (again,) = sleepers(lab, 1)
     service = backends.processes_by_role(lab.backend.processes(lab.machine(1)))["service"]
     os.kill(own_hosts()[0], signal.SIGKILL)
-    until("the resource runs anew in a new host", lambda: bool(set(sleepers(lab, 1)) - {again}), LIMIT_S)
+    until("the resource runs anew in a new host", lambda: bool(set(sleepers(lab, 1)) - {again}), TIMEOUT_S)
     assert backends.processes_by_role(lab.backend.processes(lab.machine(1)))["service"] == service
     quorate_output(lab, 1, "resource", "set", "sleeper", "--separate-monitor", "false")
     quorate_output(lab, 1, "resource", "stop", "sleeper", "--wait")
     quorate_output(lab, 1, "resource", "start", "sleeper", "--wait")
-    until("its own host is no more", lambda: own_hosts() == [], LIMIT_S)
+    until("its own host is no more", lambda: own_hosts() == [], TIMEOUT_S)
     quorate_output(lab, 1, "group", "show", "app")
 
 
@@ -186,8 +186,8 @@ def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab
         *("--deadlock-timeout-ms", "1000", "--restart-action", "0"),
     )
     quorate_output(lab, 1, "group", "start", "bad")
-    until("it has failed", lambda: state("bad") == "failed", LIMIT_S)
-    until("the other group is online", lambda: len(sleepers(lab, 1)) == 1 and state("app") == "online", LIMIT_S)
+    until("it has failed", lambda: state("bad") == "failed", TIMEOUT_S)
+    until("the other group is online", lambda: len(sleepers(lab, 1)) == 1 and state("app") == "online", TIMEOUT_S)
     quorate_output(lab, 1, "group", "delete", "--stop", "bad", "--yes")
 
 
@@ -206,14 +206,14 @@ def test_resource_in_maintenance_stays_online_although_its_program_ends(lab: Lab
     until(
         "its end is overlooked",
         lambda: "failure ignored" in quorate_output(lab, 1, "resource", "show", "sleeper"),
-        LIMIT_S,
+        TIMEOUT_S,
     )
     assert "by hand" in flags()["in_maintenance"]
     quorate_output(lab, 1, "group", "move", "app", "--to", "node2", "--wait")
     assert "in_maintenance" not in flags()
     (program,) = sleepers(lab, 2)
     os.kill(program, signal.SIGKILL)
-    until("it is restarted", lambda: bool(set(sleepers(lab, 2)) - {program}), LIMIT_S)
+    until("it is restarted", lambda: bool(set(sleepers(lab, 2)) - {program}), TIMEOUT_S)
     quorate_output(lab, 2, "group", "move", "app", "--to", "node1", "--wait")
     quorate_output(lab, 1, "resource", "set", "sleeper", "--is-alive-poll-interval-ms", "60000")
 
@@ -240,7 +240,7 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
     quorate_output(lab, 2, "resource", "delete", "s")
     told = ["renamed from r to s", "depends on p", "does not depend on p", "leaving one", "joining two"]
     everywhere = [f"s: {line}" for line in told] + 2 * ["s: deleted"]
-    until("it has heard everything", lambda: heard.read_text().splitlines() == everywhere, LIMIT_S)
+    until("it has heard everything", lambda: heard.read_text().splitlines() == everywhere, TIMEOUT_S)
     logged = (lab.directory / "node1/root/var/log/quorate/service.log").read_text().splitlines()
     (line,) = [json.loads(line) for line in logged if "heard: joining two" in line]
     assert (line["resource_name"], line["type"]) == ("s", "misbehaving_types:HearsEverything")
@@ -264,7 +264,7 @@ def test_explain_names_the_limit_that_a_program_reached_or_no_node_can_enforce(l
         def told(name: str = name, ends: tuple[str, str] = ends) -> bool:
             return any(words in quorate_output(lab, 1, "explain", "resource", name) for words in ends)
 
-        until(f"{limit} is told", told, LIMIT_S)
+        until(f"{limit} is told", told, TIMEOUT_S)
     quorate_output(lab, 1, "group", "delete", "--stop", "small", "--yes")
 
 
@@ -274,7 +274,7 @@ def test_resource_that_waits_for_its_restart_is_not_shown_as_given_up(lab: Lab) 
     for verb in ("stop", "start"):  # resets the count of restarts
         quorate_output(lab, 1, "group", verb, "app", "--wait")
     quorate_output(lab, 1, "resource", "fail", "sleeper")
-    until("the restart is planned", lambda: bool(shown(lab, "resource", "show", "sleeper")["restart_at"]), LIMIT_S)
+    until("the restart is planned", lambda: bool(shown(lab, "resource", "show", "sleeper")["restart_at"]), TIMEOUT_S)
     assert shown(lab, "resource", "show", "sleeper")["restarts"] == 0
     codes = {problem["code"] for problem in shown(lab, "status")["problems"]}
     assert ("group_waits_for_restart" in codes, "group_failed" in codes) == (True, False)
@@ -353,9 +353,9 @@ def test_groups_and_resources_keep_their_state_when_the_whole_cluster_restarts(
     for number in (1, 2):
         lab.power_on(number, PROGRAM)
     # The status proves nothing at first: the database still has the state from before the restart.
-    until("the group runs again", lambda: bool(sleepers(lab, 1) + sleepers(lab, 2)), LIMIT_S)
+    until("the group runs again", lambda: bool(sleepers(lab, 1) + sleepers(lab, 2)), TIMEOUT_S)
     assert len(sleepers(lab, 1) + sleepers(lab, 2)) == 1
-    until("both nodes are admitted again", lambda: len(incarnations_up(lab) - previous) == 2, LIMIT_S)
+    until("both nodes are admitted again", lambda: len(incarnations_up(lab) - previous) == 2, TIMEOUT_S)
     group = json.loads(quorate_output(lab, 1, "group", "show", idle, "--json"))
     assert (group["state"], group["desired_state"]) == ("offline", "offline")
     group = json.loads(quorate_output(lab, 1, "group", "show", "app", "--json"))

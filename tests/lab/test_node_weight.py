@@ -11,7 +11,7 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @pytest.mark.soak
@@ -26,7 +26,9 @@ def test_node_with_weight_0_has_no_vote_but_runs_groups(three_nodes: Lab) -> Non
     assert (group["owner"], group["state"]) == ("node3", "online")
 
     lab.power_off(3)
-    until("the group has left", lambda: shown(lab, "group", "show", "app").get("owner") in {"node1", "node2"}, LIMIT_S)
+    until(
+        "the group has left", lambda: shown(lab, "group", "show", "app").get("owner") in {"node1", "node2"}, TIMEOUT_S
+    )
     assert shown(lab, "status")["store"]["majority"] == 2
     assert voters_up(lab) == ["node1", "node2"], "the loss cost no vote"
     lab.power_on(3, PROGRAM)
@@ -36,6 +38,6 @@ def test_node_with_weight_0_has_no_vote_but_runs_groups(three_nodes: Lab) -> Non
     assert "property_range" in done.stderr
     assert "property_unknown" in done.stderr
 
-    until("node3 is back", lambda: node_states(lab).get("node3") == "up", LIMIT_S)
+    until("node3 is back", lambda: node_states(lab).get("node3") == "up", TIMEOUT_S)
     quorate_output(lab, 1, "node", "set", "node3", "weight=1")
-    until("node3 votes again", lambda: voters_up(lab) == ["node1", "node2", "node3"], LIMIT_S)
+    until("node3 votes again", lambda: voters_up(lab) == ["node1", "node2", "node3"], TIMEOUT_S)

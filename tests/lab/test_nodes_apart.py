@@ -25,7 +25,7 @@ from quorate.runtime.overriding import override
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,12 +48,12 @@ def address(machine: Machine) -> str:
 def lab() -> Iterator[Lab]:
     with on_loopback("d-apart", 3, "fast") as made:
         Apart(made.plan, made.backend, made.directory, lambda _: None, PROGRAM).bring_up()
-        until("three nodes vote", lambda: len(shown(made, 1)["store"]["voters_up"]) == 3, LIMIT_S)
+        until("three nodes vote", lambda: len(shown(made, 1)["store"]["voters_up"]) == 3, TIMEOUT_S)
         yield made
 
 
 def quorate(lab: Lab, number: int, *words: str) -> tuple[int, str, str]:
-    done = backends.run(lab.backend, lab.machine(number), (*PROGRAM, *words), limit_s=LIMIT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(number), (*PROGRAM, *words), timeout_s=TIMEOUT_S, capture=True)
     return done.returncode, done.stdout, done.stderr
 
 
@@ -93,7 +93,7 @@ def test_each_pair_of_nodes_has_the_heartbeat_settings_of_its_subnets_and_sites(
         ("node2", "node3"): ("cross_site", 500),
         ("node3", "node1"): ("cross_subnet", 400),
     }
-    until("every path is judged so", lambda: expected.items() <= silence_limits(lab).items(), LIMIT_S)
+    until("every path is judged so", lambda: expected.items() <= silence_limits(lab).items(), TIMEOUT_S)
     assert [node["state"] for node in good(lab, 1, "node", "list")["nodes"]] == ["up", "up", "up"]
     assert good(lab, 1, "node", "show", "node2")["site"] == "north"
 
@@ -104,10 +104,10 @@ def test_frozen_node_at_another_site_is_declared_down_and_returns(lab: Lab) -> N
     victim = lab.backend.processes(lab.machine(2))
     backends.send(victim, signal.SIGSTOP)
     try:
-        until("node2 is down", lambda: state(lab, "node2") == "down", LIMIT_S)
+        until("node2 is down", lambda: state(lab, "node2") == "down", TIMEOUT_S)
     finally:
         backends.send(victim, signal.SIGCONT)
-    until("node2 is up again", lambda: state(lab, "node2") == "up", LIMIT_S)
+    until("node2 is up again", lambda: state(lab, "node2") == "up", TIMEOUT_S)
 
 
 def state(lab: Lab, name: str) -> str:

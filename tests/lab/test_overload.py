@@ -20,7 +20,7 @@ def test_busy_programs_stop_no_node_and_no_group(three_machines: Cluster) -> Non
     """The soak has the long version. Other tests run on the same machine now, so the load is shorter and smaller."""
     with under_watch(three_machines):
         logs = NodeLogs(three_machines.lab.directory)
-        with busy_programs(8, limit_s=60.0):
+        with busy_programs(8, timeout_s=60.0):
             for _ in range(2):
                 three_machines.until_leases_outlast_a_takeover("node1", "node2", "node3")
         assert logs.stops() == []

@@ -19,7 +19,7 @@ from quorate.runtime.clock import boot_time_s
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 SLEEPER = "/bin/sleep 86395.5"
 WATCHED_S = 4.0
 """Several times as long as a node needs to form or join a cluster with these timings."""
@@ -50,12 +50,12 @@ def test_paused_node_keeps_its_group_and_vote_and_stays_paused_after_a_restart(l
     # With two voters every change needs both votes. The paused node also answers, and has the new data.
     quorate_output(lab, 1, "group", "create", "later")
     assert voters_up(lab) == ["node1", "node2"]
-    until("it has the change", lambda: quorate(lab, 2, "group", "show", "later").returncode == 0, LIMIT_S)
+    until("it has the change", lambda: quorate(lab, 2, "group", "show", "later").returncode == 0, TIMEOUT_S)
     quorate_output(lab, 2, "group", "delete", "later")
     began_s = boot_time_s()
     restart(lab, 2)
-    until("it is back, and paused", lambda: node_states(lab, 1).get("node2") == "paused", LIMIT_S)
-    until("it votes again", lambda: voters_up(lab) == ["node1", "node2"], LIMIT_S)
+    until("it is back, and paused", lambda: node_states(lab, 1).get("node2") == "paused", TIMEOUT_S)
+    until("it votes again", lambda: voters_up(lab) == ["node1", "node2"], TIMEOUT_S)
     assert group(lab, 1) == ("online", "node1"), "nothing comes to node2"
     onlines = [entry.machine for entry in failover_phases.read(lab.directory, began_s) if entry.event == "group online"]
     assert onlines == ["node1"], "alone of two, node1 went on: node2 took its vote along"
@@ -71,16 +71,16 @@ def test_paused_node_keeps_its_group_and_vote_and_stays_paused_after_a_restart(l
 def test_without_a_majority_a_node_stops_its_groups_and_keeps_trying(lab: Lab) -> None:
     assert len(sleepers(lab, 2, SLEEPER)) == 1
     lab.power_off(1)
-    until("one vote of two is no majority: the group ends", lambda: sleepers(lab, 2, SLEEPER) == [], LIMIT_S)
+    until("one vote of two is no majority: the group ends", lambda: sleepers(lab, 2, SLEEPER) == [], TIMEOUT_S)
     lab.power_off(2)
     lab.power_on(1, PROGRAM)
 
     def no_cluster() -> bool:
         return "cluster_not_formed" in quorate(lab, 1, "node", "list", "--json").stdout
 
-    until("it runs, and says that it has no cluster", no_cluster, LIMIT_S)
+    until("it runs, and says that it has no cluster", no_cluster, TIMEOUT_S)
     end = time.monotonic() + WATCHED_S
     while time.monotonic() < end:
         assert no_cluster(), "one vote of two is no majority"
     lab.power_on(2, PROGRAM)
-    until("they have formed", lambda: node_states(lab, 1) == {"node1": "up", "node2": "up"}, LIMIT_S)
+    until("they have formed", lambda: node_states(lab, 1) == {"node1": "up", "node2": "up"}, TIMEOUT_S)

@@ -20,7 +20,7 @@ from quorate.lab import backends
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 PAGE = Path(__file__).parents[2] / "docs/howto/use-the-cluster-from-a-program.md"
 COUNTER = "/usr/local/bin/counter"
 
@@ -40,7 +40,7 @@ def numbers(cluster: Cluster, sentence: str) -> list[int]:
 def call(cluster: Cluster, number: int, *words: str) -> str:
     """Run a program on a machine, and return what it prints."""
     machine = cluster.lab.machine(number)
-    done = backends.run(cluster.lab.backend, machine, words, limit_s=LIMIT_S, capture=True)
+    done = backends.run(cluster.lab.backend, machine, words, timeout_s=TIMEOUT_S, capture=True)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

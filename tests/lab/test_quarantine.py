@@ -13,7 +13,7 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +31,7 @@ def state(lab: Lab, name: str) -> str:
 
 def fail(lab: Lab, number: int) -> None:
     lab.power_off(number)
-    until("it is out", lambda: state(lab, f"node{number}") in {"down", "in_quarantine"}, LIMIT_S)
+    until("it is out", lambda: state(lab, f"node{number}") in {"down", "in_quarantine"}, TIMEOUT_S)
     lab.power_on(number, PROGRAM)
 
 
@@ -39,12 +39,12 @@ def fail(lab: Lab, number: int) -> None:
 def test_node_that_fails_too_often_is_quarantined_until_an_operator_clears_it(lab: Lab) -> None:
     before = shown(lab, "status")
     fail(lab, 3)
-    until("once is forgiven", lambda: state(lab, "node3") == "up", LIMIT_S)
+    until("once is forgiven", lambda: state(lab, "node3") == "up", TIMEOUT_S)
     after = shown(lab, "status")
     led = (before["coordinator"], before["epoch"])
     assert (after["coordinator"], after["epoch"]) == led, "it joined whom it found: nothing was formed anew"
     fail(lab, 3)
-    until("it runs, and asks to be let in", lambda: quorate(lab, 3, "node", "list").returncode == 0, LIMIT_S)
+    until("it runs, and asks to be let in", lambda: quorate(lab, 3, "node", "list").returncode == 0, TIMEOUT_S)
     node = shown(lab, "node", "show", "node3", on=3)  # the node itself knows the reason
     assert (node["state"], node["failures"]) == ("in_quarantine", 2)
     assert node["quarantined_until"].endswith("Z")
@@ -52,16 +52,16 @@ def test_node_that_fails_too_often_is_quarantined_until_an_operator_clears_it(la
     (told,) = [problem for problem in problems if problem["code"] == "node_quarantined"]
     assert "failed 2 times within an hour and is in quarantine until" in told["what"]
     quorate_output(lab, 1, "node", "resume", "--from-quarantine", "node3", "--reason", "new power supply")
-    until("it is let in", lambda: state(lab, "node3") == "up", LIMIT_S)
+    until("it is let in", lambda: state(lab, "node3") == "up", TIMEOUT_S)
 
 
 def test_quarantined_node_is_admitted_when_the_quorum_needs_it(lab: Lab) -> None:
     fail(lab, 3)
-    until("it is let in", lambda: state(lab, "node3") == "up", LIMIT_S)
+    until("it is let in", lambda: state(lab, "node3") == "up", TIMEOUT_S)
     fail(lab, 3)
-    until("it runs", lambda: quorate(lab, 3, "node", "list").returncode == 0, LIMIT_S)
+    until("it runs", lambda: quorate(lab, 3, "node", "list").returncode == 0, TIMEOUT_S)
     assert state(lab, "node3") == "in_quarantine"
     lab.power_off(2)
-    until("two are up again", lambda: state(lab, "node3") == "up", LIMIT_S)
+    until("two are up again", lambda: state(lab, "node3") == "up", TIMEOUT_S)
     lab.power_on(2, PROGRAM)
-    until("the other one is back", lambda: state(lab, "node2") == "up", LIMIT_S)
+    until("the other one is back", lambda: state(lab, "node2") == "up", TIMEOUT_S)

@@ -48,13 +48,13 @@ from quorate.schema.objects import ClusterStatus
 
 SEED = int(os.environ.get("QUORATE_TEST_SEED", "0"))
 FAULTS = int(os.environ.get("QUORATE_TEST_FAULTS", "100"))
-LIMIT_S = 120.0
+TIMEOUT_S = 120.0
 
 pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.timeout(30 * FAULTS + 5 * LIMIT_S),
+    pytest.mark.timeout(30 * FAULTS + 5 * TIMEOUT_S),
     pytest.mark.needs("systemd", "ocf", "nginx", "haproxy", "postgresql", "pgbackrest", "procps"),
 ]
 
@@ -175,7 +175,7 @@ umount /srv/disk
 
 
 def shell(lab: Lab, machine: str, script: str) -> None:
-    done = backends.run(lab.backend, lab.machine(machine), ("bash", "-ec", script), limit_s=LIMIT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(machine), ("bash", "-ec", script), timeout_s=TIMEOUT_S, capture=True)
     assert done.returncode == 0, done.stderr
 
 
@@ -217,7 +217,9 @@ class Machines:
         """Stop the node as a reboot does, and restart its machine."""
         if self.lab.backend.is_on(self.lab.machine(node)):
             self.say(f"{node} reboots")
-            backends.run(self.lab.backend, self.lab.machine(node), ("systemctl", "stop", "quorate"), limit_s=LIMIT_S)
+            backends.run(
+                self.lab.backend, self.lab.machine(node), ("systemctl", "stop", "quorate"), timeout_s=TIMEOUT_S
+            )
             with self._alone:
                 if self.lab.backend.is_on(self.lab.machine(node)):
                     sync_disk(self.lab, node)
@@ -340,11 +342,11 @@ def query(lab: Lab, group: Group, statement: str) -> list[str]:
     words, answer = (f"{PROGRAMS}/psql", source, "-XAtqc", statement), list[str]()
 
     def is_answered() -> bool:
-        done = backends.run(lab.backend, lab.machine("client"), words, limit_s=LIMIT_S, capture=True)
+        done = backends.run(lab.backend, lab.machine("client"), words, timeout_s=TIMEOUT_S, capture=True)
         answer[:] = done.stdout.split()
         return done.returncode == 0
 
-    until(f"group {group.name} answers {statement}", is_answered, LIMIT_S)
+    until(f"group {group.name} answers {statement}", is_answered, TIMEOUT_S)
     return answer
 
 
@@ -380,7 +382,7 @@ def check_service(machines: Machines, *, has_all_machines: bool = True) -> None:
         return False
 
     try:
-        until("all groups serve their clients", are_all_served, LIMIT_S)
+        until("all groups serve their clients", are_all_served, TIMEOUT_S)
     except AssertionError:
         scenario = Scenario(lab, print)
         print(scenario.ask("status")["problems"])
@@ -403,7 +405,7 @@ def check_recovery(machines: Machines) -> None:
         return False
 
     check_service(machines)
-    until("all nodes are up and vote", is_whole, LIMIT_S)
+    until("all nodes are up and vote", is_whole, TIMEOUT_S)
     rows = {group.name: check_rows(lab, group) for group in GROUPS if group.is_database}
     machines.say(f"all groups are served; acknowledged rows: {rows}")
 
@@ -448,7 +450,7 @@ def run_rounds(machines: Machines, choose: random.Random, faults: int) -> None:
         drawn = [draw_fault(choose, machines) for _ in range(min(faults, choose.choice((1, 1, 2, 3))))]
         stays_off = len(drawn) == 1 and drawn[0][0].endswith("loses power")
         if stays_off:  # a database whose only replica in sync is off must wait for it
-            until("all replicas follow", partial(has_replicas_in_sync, machines.lab), LIMIT_S)
+            until("all replicas follow", partial(has_replicas_in_sync, machines.lab), TIMEOUT_S)
         for fault in drawn:
             machines.cause(*fault)
             time.sleep(choose.choice(PAUSES_S))

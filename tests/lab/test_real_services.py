@@ -30,7 +30,7 @@ pytestmark = [
     pytest.mark.needs("systemd", "ocf", "nginx", "postgresql", "procps", "psmisc"),
 ]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 NODES = (1, 2, 3)
 SU_SCRIPT = """#!/bin/sh
 case $1 in
@@ -53,7 +53,7 @@ def lab() -> Iterator[Lab]:
 
 def shell(lab: Lab, node: int, command: str) -> str:
     """Run a command on a machine. Return all that it prints."""
-    done = backends.run(lab.backend, lab.machine(node), ("sh", "-c", command), limit_s=LIMIT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(node), ("sh", "-c", command), timeout_s=TIMEOUT_S, capture=True)
     return (done.stdout + done.stderr).strip()
 
 
@@ -89,7 +89,7 @@ def until_whole(lab: Lab) -> None:
     until(
         "all nodes are up and vote",
         lambda: len(voters_up(lab)) == 3 and set(node_states(lab).values()) == {"up"},
-        LIMIT_S,
+        TIMEOUT_S,
     )
 
 
@@ -142,17 +142,19 @@ def test_one_time_unit_requires_a_proof_and_is_stopped_when_the_lease_ends(lab: 
         assert "because it stays active without a process" in problems(lab)["unit_requires_proof"]
         lab.cut(3, "others")
         until(
-            "the unit has stopped on the node that is cut off", lambda: where(lab, "test -e /run/tunnel") == [], LIMIT_S
+            "the unit has stopped on the node that is cut off",
+            lambda: where(lab, "test -e /run/tunnel") == [],
+            TIMEOUT_S,
         )
-        until("the group waits for a proof", lambda: "required_proof_missing" in problems(lab), LIMIT_S)
+        until("the group waits for a proof", lambda: "required_proof_missing" in problems(lab), TIMEOUT_S)
         lab.heal()
-        until("the group runs again, without a reboot", lambda: len(where(lab, "test -e /run/tunnel")) == 1, LIMIT_S)
+        until("the group runs again, without a reboot", lambda: len(where(lab, "test -e /run/tunnel")) == 1, TIMEOUT_S)
 
         (owner,) = where(lab, "test -e /run/tunnel")
         no_restart = "mkdir -p /run/systemd/system/quorate.service.d; printf '[Service]\\nRestart=no\\n'"
         settings = "/run/systemd/system/quorate.service.d/once.conf"
         shell(lab, owner, f"{no_restart} >{settings}; systemctl daemon-reload; systemctl kill -s KILL quorate")
-        until("systemd alone has stopped the unit", lambda: where(lab, "test -e /run/tunnel") == [], LIMIT_S)
+        until("systemd alone has stopped the unit", lambda: where(lab, "test -e /run/tunnel") == [], TIMEOUT_S)
         shell(lab, owner, f"rm {settings}; systemctl daemon-reload; systemctl start quorate")
         until_whole(lab)
 
@@ -165,12 +167,12 @@ def test_group_stays_if_the_stop_command_of_its_one_time_unit_fails(lab: Lab) ->
     )
     with group(lab, "stuck --type systemd:stuck"):
         cluster(lab, "group move g --to node2")
-        until("the status names the stop", lambda: "resource_does_not_stop" in problems(lab), LIMIT_S)
+        until("the status names the stop", lambda: "resource_does_not_stop" in problems(lab), TIMEOUT_S)
         assert "systemctl reset-failed stuck.service" in problems(lab)["resource_does_not_stop"]
         check_only_on(lab, 3, "test -e /run/stuck")
         shell(lab, 2, "sed -i s/false/true/ /etc/systemd/system/stuck.service; systemctl daemon-reload")
         shell(lab, 3, "rm /run/stuck; systemctl reset-failed stuck")
-        until("the move ends", lambda: where(lab, "test -e /run/stuck") == [2], LIMIT_S)
+        until("the move ends", lambda: where(lab, "test -e /run/stuck") == [2], TIMEOUT_S)
 
 
 @variant
@@ -184,13 +186,13 @@ def test_unit_that_does_not_stop_keeps_no_other_unit_from_being_controlled(lab: 
         for words in ("group create s --preferred node3", "resource create slow --type systemd:slow --group s"):
             cluster(lab, words)
         cluster(lab, "group start s")
-        until("node1 stops the unit", lambda: shell(lab, 1, "systemctl is-active slow") == "deactivating", LIMIT_S)
+        until("node1 stops the unit", lambda: shell(lab, 1, "systemctl is-active slow") == "deactivating", TIMEOUT_S)
         with group(lab, "other --type systemd:other"):
             check_only_on(lab, 3, "systemctl is-active other")
             check_one_owner(where(lab, "systemctl is-active slow", (2, 3)))
     finally:
         shell(lab, 1, "rm /run/hold")
-    until("the group starts after the stop", lambda: where(lab, "systemctl is-active slow") == [3], LIMIT_S)
+    until("the group starts after the stop", lambda: where(lab, "systemctl is-active slow") == [3], TIMEOUT_S)
     cluster(lab, "group stop s --wait")
     cluster(lab, "group delete s --force")
 
@@ -227,12 +229,12 @@ def test_neither_su_in_a_script_nor_a_later_settings_file_lets_a_unit_outlive_th
     with group(lab, "legacy --type systemd:legacy"):
         shell(lab, 1, "systemctl start legacy")
         check_only_on(lab, 3, "systemctl is-active legacy")
-        until("the program runs", lambda: where(lab, "pgrep -xf 'sleep 86425'") == [3], LIMIT_S)
+        until("the program runs", lambda: where(lab, "pgrep -xf 'sleep 86425'") == [3], TIMEOUT_S)
         lab.cut(3, "others")
-        until("another node runs it", lambda: bool(where(lab, "pgrep -xf 'sleep 86425'", (1, 2))), LIMIT_S)
+        until("another node runs it", lambda: bool(where(lab, "pgrep -xf 'sleep 86425'", (1, 2))), TIMEOUT_S)
         check_one_owner([pid for pid in processes(lab, b"sleep\x0086425") if can_run(pid)])
         lab.heal()
-        until("it has stopped on node3", lambda: not processes(lab, b"sleep\x0086425"), LIMIT_S)
+        until("it has stopped on node3", lambda: not processes(lab, b"sleep\x0086425"), TIMEOUT_S)
         check_one_owner(where(lab, "systemctl is-active legacy", (3,)))
 
 
@@ -251,7 +253,9 @@ def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: La
         kept = processes(lab, b"sleep\x0086427", b"nginx: ", b"sleep\x0086431")
         with frozen_by_a_silence(lab, kept, 5.0):
             shell(lab, 3, "systemctl daemon-reload")  # as an upgrade of any package does
-        until("the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")), LIMIT_S)
+        until(
+            "the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")), TIMEOUT_S
+        )
         assert all(map(can_run, kept))
         assert {(one["state"], one["restarts"]) for one in shown(lab, "resource", "list")["resources"]} == {
             ("online", 0)
@@ -260,7 +264,7 @@ def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: La
         assert shell(lab, 2, f"mkdir -p {left}; echo 1 >{left}/cgroup.freeze") == ""
         cluster(lab, "group move g --to node2 --wait")
         assert not any(map(can_run, kept))
-        until("the unit runs", lambda: where(lab, "pgrep -xf 'sleep 86427'") == [2], LIMIT_S)
+        until("the unit runs", lambda: where(lab, "pgrep -xf 'sleep 86427'") == [2], TIMEOUT_S)
 
 
 @pytest.mark.soak
@@ -268,9 +272,9 @@ def test_unit_with_a_watchdog_of_systemd_is_killed_during_a_silence_and_starts_a
     install(lab, {"watched.service": "[Service]\nExecStart=sleep 86428\nWatchdogSec=600\n"})
     with group(lab, "watched --type systemd:watched"):
         lab.silence()
-        until("the unit is killed", lambda: not processes(lab, b"sleep\x0086428"), LIMIT_S)
+        until("the unit is killed", lambda: not processes(lab, b"sleep\x0086428"), TIMEOUT_S)
         lab.heal()
-        until("the unit runs again", lambda: len(where(lab, "systemctl is-active watched")) == 1, LIMIT_S)
+        until("the unit runs again", lambda: len(where(lab, "systemctl is-active watched")) == 1, TIMEOUT_S)
 
 
 @pytest.mark.soak
@@ -283,7 +287,7 @@ def test_unit_runs_on_while_systemd_replaces_itself_and_fails_if_its_clean_up_ha
         shell(lab, 3, "for n in $(seq 15); do systemctl daemon-reexec; done")
         assert shell(lab, 3, "pgrep -xf 'sleep 86423'") == first
         shell(lab, 3, f"kill -9 {first}")
-        until("the unit runs again", lambda: shell(lab, 3, "pgrep -xf 'sleep 86423'") not in {"", first}, LIMIT_S)
+        until("the unit runs again", lambda: shell(lab, 3, "pgrep -xf 'sleep 86423'") not in {"", first}, TIMEOUT_S)
         assert shell(lab, 3, "pgrep -cxf 'sleep 86424'") == "1"
 
 
@@ -297,7 +301,7 @@ def test_agent_writes_a_true_pid_file_and_a_check_sees_the_machine(lab: Lab) -> 
         master = shell(lab, 3, "cat /run/nginx.pid")
         assert shell(lab, 3, "pgrep -f '^nginx: master'") == master
         shell(lab, 3, "mv /var/log/nginx/access.log /tmp; nginx -s reopen")  # as logrotate does
-        until("nginx has a new log", lambda: where(lab, "test -e /var/log/nginx/access.log", (3,)) == [3], LIMIT_S)
+        until("nginx has a new log", lambda: where(lab, "test -e /var/log/nginx/access.log", (3,)) == [3], TIMEOUT_S)
         assert "signal process started" in shell(lab, 3, "nginx -s reload; tail /var/log/nginx/error.log")
         assert not [code for code in problems(lab) if "health" in code]
 
@@ -357,7 +361,7 @@ def test_service_that_was_started_with_su_is_ended_by_one_survivor(lab: Lab, sig
                     bool(where(lab, "pgrep -xf 'sleep 86431'", (1, 2)))
                     or bool(set(processes(lab, b"sleep\x0086431")) - {daemon})
                 ),
-                LIMIT_S,
+                TIMEOUT_S,
             )
             check_one_owner({daemon}.intersection(processes(lab, b"sleep\x0086431")))
         finally:
@@ -372,22 +376,24 @@ def test_node_that_returns_stops_what_its_agents_have_left_and_reports_the_rest(
     with group(lab, "link --type ocf:heartbeat:symlink --set link=/etc/expire --set target=/etc/hostname"):
         shell(lab, 3, "sync /etc")  # the agent does not, and the link must survive
         lab.power_off(3)
-        until("node3 is down", lambda: node_states(lab).get("node3") == "down", LIMIT_S)
+        until("node3 is down", lambda: node_states(lab).get("node3") == "down", TIMEOUT_S)
         cluster(lab, "group set g preferred_owners=node1")  # so that the group does not return
         cluster(lab, "node confirm-off node3 --yes")
-        until("the group has moved", lambda: len(where(lab, link, (1, 2))) == 1, LIMIT_S)
+        until("the group has moved", lambda: len(where(lab, link, (1, 2))) == 1, TIMEOUT_S)
         cluster(lab, "group maintenance g --reason repair")
         lab.power_on(3)
-        until("the link is reported", lambda: "on node3" in problems(lab).get("resource_found_elsewhere", ""), LIMIT_S)
+        until(
+            "the link is reported", lambda: "on node3" in problems(lab).get("resource_found_elsewhere", ""), TIMEOUT_S
+        )
         assert where(lab, link, (3,)) == [3], "nothing is stopped during maintenance"
         cluster(lab, "group maintenance g --off")
-        until("the link is removed", lambda: where(lab, link, (3,)) == [], LIMIT_S)
-        until("the report ends", lambda: "resource_found_elsewhere" not in problems(lab), LIMIT_S)
+        until("the link is removed", lambda: where(lab, link, (3,)) == [], TIMEOUT_S)
+        until("the report ends", lambda: "resource_found_elsewhere" not in problems(lab), TIMEOUT_S)
 
         shell(lab, 3, "ln -s /etc/hostname /etc/by-hand")
         values = "--set link=/etc/by-hand --set target=/etc/hostname"
         cluster(lab, f"resource create other --group g --type ocf:heartbeat:symlink {values}")
-        until("the link is reported", lambda: "other" in problems(lab).get("resource_found_elsewhere", ""), LIMIT_S)
+        until("the link is reported", lambda: "other" in problems(lab).get("resource_found_elsewhere", ""), TIMEOUT_S)
         assert where(lab, "test -L /etc/by-hand", (3,)) == [3], "the cluster has not made this link"
 
 
@@ -400,7 +406,7 @@ def test_group_of_an_agent_moves_only_after_its_stop_if_its_resource_host_dies(l
             assert shell(lab, 3, "kill -KILL $(cat /run/quorate/hosts/own-former-1.pid) && echo done") == "done"
         else:
             lab.kill(3, ["host"])
-        until("the group has moved", lambda: bool(where(lab, "test -L /etc/crash", (1, 2))), LIMIT_S)
+        until("the group has moved", lambda: bool(where(lab, "test -L /etc/crash", (1, 2))), TIMEOUT_S)
         check_one_owner(where(lab, "test -L /etc/crash", (3,)))
 
 
@@ -410,7 +416,7 @@ def test_evicted_machine_does_not_start_the_service_of_the_cluster_at_boot(lab: 
     with group(lab, "queue --type systemd:queue"):
         evicted = quorate(lab, 1, "node", "evict", "node2", "--wait")
         assert "node2 will not start queue.service" in evicted.stdout + evicted.stderr
-        until("node2 has left", lambda: where(lab, "test -e /var/lib/quorate/identity.json", (2,)) == [], LIMIT_S)
+        until("node2 has left", lambda: where(lab, "test -e /var/lib/quorate/identity.json", (2,)) == [], TIMEOUT_S)
         lab.power_off(2)
         lab.power_on(2, None)
         check_only_on(lab, 3, "systemctl is-active queue")

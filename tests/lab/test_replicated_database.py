@@ -74,7 +74,7 @@ def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(sc
         trial.wait_for_replicas()
         scenario.cli(1, "group", "start", "readers", "--wait")
         words = ("sh", "-c", f'ADDRESS={READERS}; {PSQL} "SELECT pg_is_in_recovery(), count(*) > 0 FROM written"')
-        read = backends.run(scenario.lab.backend, scenario.lab.machine("client"), words, limit_s=20, capture=True)
+        read = backends.run(scenario.lab.backend, scenario.lab.machine("client"), words, timeout_s=20, capture=True)
     assert read.stdout == "t|t\n", read.stderr
     assert [check.fault for check in checks] == ["", ""]
 

@@ -23,7 +23,7 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 90.0
+TIMEOUT_S = 90.0
 SLEEPER = "/bin/sleep 86397.5"
 UP = {"node1": "up", "node2": "up", "node3": "up"}
 
@@ -65,7 +65,7 @@ def test_after_an_authoritative_restore_every_node_has_the_restored_data(lab: La
     assert "removed  group     later" in seen
     quorate_output(lab, 2, "cluster", "restore", str(before), "--force", "--reason", "mistake")
     for number in (1, 2, 3):
-        until("the node has it", lambda number=number: groups(lab, number) == {"app": "offline"}, LIMIT_S)  # type: ignore[misc]
+        until("the node has it", lambda number=number: groups(lab, number) == {"app": "offline"}, TIMEOUT_S)  # type: ignore[misc]
         after = tmp_path / f"after{number}.tar"
         quorate_output(lab, number, "cluster", "backup", "--to", str(after))
         assert entries(after) == entries(before)
@@ -82,32 +82,34 @@ def test_node_whose_files_were_replaced_by_old_ones_gets_the_current_data(lab: L
     shutil.copytree(state, tmp_path / "kept", symlinks=True)
     lab.power_off(3)
     lab.power_on(3, PROGRAM)
-    until("the node is back", lambda: node_states(lab) == UP, LIMIT_S)
+    until("the node is back", lambda: node_states(lab) == UP, TIMEOUT_S)
     quorate_output(lab, 1, "group", "create", "newer")
-    until("it has what is new", lambda: "newer" in groups(lab, 3), LIMIT_S)
+    until("it has what is new", lambda: "newer" in groups(lab, 3), TIMEOUT_S)
     stop(lab, 3)
     quorate_output(lab, 1, "group", "create", "newest")
     shutil.rmtree(state)
     shutil.copytree(tmp_path / "kept", state, symlinks=True)
     lab.power_off(3)
     lab.power_on(3, PROGRAM)
-    until("the node is back", lambda: node_states(lab) == UP, LIMIT_S)
-    until("it has the members' data", lambda: set(groups(lab, 3)) == {"app", "newer", "newest"}, LIMIT_S)
+    until("the node is back", lambda: node_states(lab) == UP, TIMEOUT_S)
+    until("it has the members' data", lambda: set(groups(lab, 3)) == {"app", "newer", "newest"}, TIMEOUT_S)
     assert groups(lab, 3) == groups(lab, 1)
 
 
 @pytest.mark.soak
 def test_scheduled_backup_is_made_and_a_stopped_node_can_show_its_last_data(lab: Lab, tmp_path: Path) -> None:
     quorate_output(lab, 1, "cluster", "set", "backup_interval_min=1", f"backup_folder={tmp_path}", "backup_keep=3")
-    until("a backup is made", lambda: bool(list(tmp_path.glob("quorate-scheduled-*.tar"))), LIMIT_S)
+    until("a backup is made", lambda: bool(list(tmp_path.glob("quorate-scheduled-*.tar"))), TIMEOUT_S)
     (made,) = tmp_path.glob("quorate-scheduled-*.tar")
     assert "complete and undamaged" in quorate_output(lab, 1, "cluster", "backup", "--check", str(made))
-    until("status names it", lambda: str(made) in quorate_output(lab, 3, "status"), LIMIT_S)
+    until("status names it", lambda: str(made) in quorate_output(lab, 3, "status"), TIMEOUT_S)
     quorate_output(lab, 1, "cluster", "set", "backup_interval_min=0")
     quorate_output(lab, 1, "group", "create", "kept", "--reason", "for the copy")
     change = json.loads(quorate_output(lab, 2, "history", "list", "--limit", "1", "--json"))["changes"][0]["id"]
     until(
-        "there is a copy of what is now", lambda: "kept" in quorate_output(lab, 3, "cluster", "show-snapshot"), LIMIT_S
+        "there is a copy of what is now",
+        lambda: "kept" in quorate_output(lab, 3, "cluster", "show-snapshot"),
+        TIMEOUT_S,
     )
     stop(lab, 3)
     told = quorate_output(lab, 3, "cluster", "show-snapshot")
@@ -117,7 +119,7 @@ def test_scheduled_backup_is_made_and_a_stopped_node_can_show_its_last_data(lab:
     assert "kept" not in groups(lab, 1)
     lab.power_off(3)
     lab.power_on(3, PROGRAM)
-    until("the node is back", lambda: node_states(lab) == UP, LIMIT_S)
+    until("the node is back", lambda: node_states(lab) == UP, TIMEOUT_S)
 
 
 @pytest.mark.conformance("CK-01", "CK-02", "CK-03", "CK-06")
@@ -131,18 +133,18 @@ def test_checkpoint_files_are_restored_before_the_resource_starts(lab: Lab, tmp_
         *("--set", f"command_line=/bin/sh -c 'cp {state} {found}; echo x >> {tmp_path}/starts; exec sleep 86395.5'"),
     )
     quorate_output(lab, 1, "group", "start", "moving", "--wait")
-    until("the program has started", found.exists, LIMIT_S)
+    until("the program has started", found.exists, TIMEOUT_S)
     quorate_output(lab, 2, "resource", "checkpoints", "--add", "mover", str(state), "--secret")
-    until("it is saved", lambda: saved_at(lab) != "", LIMIT_S)
+    until("it is saved", lambda: saved_at(lab) != "", TIMEOUT_S)
     first = saved_at(lab)
     state.write_text("two")
-    until("what is new is saved", lambda: saved_at(lab) != first, LIMIT_S)
+    until("what is new is saved", lambda: saved_at(lab) != first, TIMEOUT_S)
     assert (tmp_path / "starts").read_text() == "x\n", "the resource was not told, and went on"
     quorate_output(lab, 1, "group", "stop", "moving", "--wait")
     state.write_text("three, while it was offline")
     quorate_output(lab, 1, "group", "move", "moving", "--to", "node2", "--wait")
     quorate_output(lab, 1, "group", "start", "moving", "--wait")
-    until("it has started anew", lambda: (tmp_path / "starts").read_text() == "x\nx\n", LIMIT_S)
+    until("it has started anew", lambda: (tmp_path / "starts").read_text() == "x\nx\n", TIMEOUT_S)
     assert found.read_text() == "two"
     quorate_output(lab, 1, "group", "stop", "moving", "--wait")
     quorate_output(lab, 1, "group", "delete", "moving", "--force")
@@ -161,8 +163,8 @@ def test_damaged_database_member_is_rebuilt_without_a_command(lab: Lab) -> None:
     def is_kept_for_study() -> bool:
         return 8192 in [db.stat().st_size for db in database.parents[3].glob("node-3.retired-*/member/snap/db")]
 
-    until("the damaged data are set aside", is_kept_for_study, LIMIT_S)
-    until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], LIMIT_S)
+    until("the damaged data are set aside", is_kept_for_study, TIMEOUT_S)
+    until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], TIMEOUT_S)
     assert "store_member_fails" not in quorate_output(lab, 3, "status", "--json")
     assert "meanwhile" in groups(lab, 3)
 
@@ -183,23 +185,23 @@ def test_acknowledged_changes_reach_every_node_and_need_a_majority(
     with ThreadPoolExecutor(3) as writers:
         written = {name for made in writers.map(write, (1, 2, 3)) for name in made}
     for number in (1, 2, 3):
-        until("the node has all", lambda n=number: written <= set(groups(lab, n)), LIMIT_S)  # type: ignore[misc]
+        until("the node has all", lambda n=number: written <= set(groups(lab, n)), TIMEOUT_S)  # type: ignore[misc]
     one, two, three = (read_member(lab, number, ("spec/", "name/", "audit/", "past/")) for number in (1, 2, 3))
     assert one == two == three
     assert sum(key.startswith("spec/group/") for key in one) == len(groups(lab, 1))
     lab.power_off(1)
-    until("the others go on", lambda: quorate(lab, 2, "group", "create", "after").returncode in {0, 2}, LIMIT_S)
+    until("the others go on", lambda: quorate(lab, 2, "group", "create", "after").returncode in {0, 2}, TIMEOUT_S)
     assert written | {"after"} <= set(groups(lab, 2))
     lab.power_off(3)
     refused = quorate(lab, 2, "group", "create", "alone")
     assert refused.returncode != 0
     assert "store_unavailable" in refused.stderr or "outcome_unknown" in refused.stderr
-    until("one vote of three is no majority: the group ends", lambda: sleepers(lab, 2, SLEEPER) == [], LIMIT_S)
+    until("one vote of three is no majority: the group ends", lambda: sleepers(lab, 2, SLEEPER) == [], TIMEOUT_S)
     lab.power_on(1, PROGRAM)
     lab.power_on(3, PROGRAM)
-    until("all nodes are back", lambda: node_states(lab) == UP, LIMIT_S)
+    until("all nodes are back", lambda: node_states(lab) == UP, TIMEOUT_S)
     for number in (1, 2, 3):
-        until("the node has all", lambda n=number: written | {"after"} <= set(groups(lab, n)), LIMIT_S)  # type: ignore[misc]
+        until("the node has all", lambda n=number: written | {"after"} <= set(groups(lab, n)), TIMEOUT_S)  # type: ignore[misc]
 
 
 def saved_at(lab: Lab) -> str:
@@ -209,4 +211,4 @@ def saved_at(lab: Lab) -> str:
 
 def stop(lab: Lab, number: int) -> None:
     quorate_output(lab, number, "node", "stop", f"node{number}", "--wait")
-    until("the node has ended", lambda: not lab.backend.processes(lab.machine(number)), LIMIT_S)
+    until("the node has ended", lambda: not lab.backend.processes(lab.machine(number)), TIMEOUT_S)

@@ -22,7 +22,7 @@ from quorate.lab.shared_disks import SharedDisks, path
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.needs("nfs")]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 DISK, POINT = "data", "/run/data"
 SHARE, ADDRESS = f"{POINT}/public", "10.77.9.104"
 
@@ -68,11 +68,11 @@ def disk() -> Iterator[SharedDisks]:
         quorate_output(lab, 1, "group", "start", "files", "--wait")
         yield made
     in_use = ("losetup", "--list", "--noheadings", "--output", "BACK-FILE")
-    until("no device is left", lambda: str(lab.directory) not in subprocess.check_output(in_use, text=True), LIMIT_S)
+    until("no device is left", lambda: str(lab.directory) not in subprocess.check_output(in_use, text=True), TIMEOUT_S)
 
 
 def run(disk: SharedDisks, number: int, *words: str) -> str:
-    done = backends.run(disk.lab.backend, disk.lab.machine(number), words, limit_s=LIMIT_S, capture=True)
+    done = backends.run(disk.lab.backend, disk.lab.machine(number), words, timeout_s=TIMEOUT_S, capture=True)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -90,15 +90,15 @@ def check_that_nothing_is_lost(disk: SharedDisks, number: int) -> None:
 
 
 def test_group_waits_for_a_proof_and_then_has_all_data_after_a_power_loss(disk: SharedDisks) -> None:
-    until("the program writes", (disk.lab.directory / "shared/confirmed").exists, LIMIT_S)
+    until("the program writes", (disk.lab.directory / "shared/confirmed").exists, TIMEOUT_S)
     record = disk.lab.directory / "client.jsonl"
     with probing(disk.lab, f"{ADDRESS}:2049", record, ("--file", f"{SHARE}/log"), "quorate.lab.probes.nfs_prober"):
-        until("the client of the share writes", lambda: sum(probe.ok for probe in read(record)) > 10, LIMIT_S)
+        until("the client of the share writes", lambda: sum(probe.ok for probe in read(record)) > 10, TIMEOUT_S)
         disk.power_off(1)
-    until("node1 is down", lambda: node_states(disk.lab, 2).get("node1") == "down", LIMIT_S)
+    until("node1 is down", lambda: node_states(disk.lab, 2).get("node1") == "down", TIMEOUT_S)
     assert owner(disk, 2) == ""
     quorate_output(disk.lab, 2, "node", "confirm-off", "node1", "--yes")
-    until("node2 has the group", lambda: owner(disk, 2) == "node2", LIMIT_S)
+    until("node2 has the group", lambda: owner(disk, 2) == "node2", TIMEOUT_S)
     check_that_nothing_is_lost(disk, 2)
     confirmed = "".join(LINE.format(number) for number in range(sum(probe.ok for probe in read(record))))
     stored = run(disk, 2, "cat", f"{SHARE}/log")
@@ -115,12 +115,12 @@ def sectors_written(disk: SharedDisks, machine: str) -> int:
 def test_node_without_networks_writes_nothing_after_the_takeover(disk: SharedDisks) -> None:
     """The operator confirms that the node is off, although it still runs."""
     disk.lab.power_on(1)
-    until("node1 is up", lambda: shown(disk.lab, "node", "show", "node1", on=3).get("state") == "up", LIMIT_S)
+    until("node1 is up", lambda: shown(disk.lab, "node", "show", "node1", on=3).get("state") == "up", TIMEOUT_S)
     disk.attach(1)
     disk.lab.cut(2, "others")
-    until("node2 is down", lambda: node_states(disk.lab, 3).get("node2") == "down", LIMIT_S)
+    until("node2 is down", lambda: node_states(disk.lab, 3).get("node2") == "down", TIMEOUT_S)
     quorate_output(disk.lab, 3, "node", "confirm-off", "node2", "--yes")
-    until("node1 has the group", lambda: owner(disk, 3) == "node1", LIMIT_S)
+    until("node1 has the group", lambda: owner(disk, 3) == "node1", TIMEOUT_S)
     before = sectors_written(disk, "node2")
     check_that_nothing_is_lost(disk, 1)
     run(disk, 2, "blockdev", "--flushbufs", path(DISK))  # the kernel writes now what it would write later
@@ -130,7 +130,7 @@ def test_node_without_networks_writes_nothing_after_the_takeover(disk: SharedDis
 def test_frozen_node_is_really_switched_off_before_its_disk_is_used_elsewhere(disk: SharedDisks) -> None:
     lab = disk.lab
     lab.heal()
-    until("node2 is up", lambda: node_states(lab, 3).get("node2") == "up", LIMIT_S)
+    until("node2 is up", lambda: node_states(lab, 3).get("node2") == "up", TIMEOUT_S)
     agent = lab.directory / "shared/agents" / AGENT
     agent.parent.mkdir()
     agent.write_text(AGENT_PROGRAM)
@@ -143,7 +143,7 @@ def test_frozen_node_is_really_switched_off_before_its_disk_is_used_elsewhere(di
         quorate_output(lab, 3, "fence", "create", "power-switch", "--agent", AGENT, *plugs)
         quorate_output(lab, 3, "fence", "test", "power-switch")
         lab.freeze(1)
-        until("node2 has the group", lambda: owner(disk, 3) == "node2", LIMIT_S)
+        until("node2 has the group", lambda: owner(disk, 3) == "node2", TIMEOUT_S)
         assert shown(lab, "node", "show", "node1", on=3)["proof"] == "fenced"
         assert not lab.backend.is_on(lab.machine(1))
     check_that_nothing_is_lost(disk, 2)

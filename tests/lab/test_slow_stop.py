@@ -19,8 +19,8 @@ from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
-SHUTDOWN_LIMIT_S = 4
+TIMEOUT_S = 60.0
+SHUTDOWN_TIMEOUT_S = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,14 +31,14 @@ class Impatient(Recipe):
     def _write_settings(self, machine: Machine) -> None:
         Recipe._write_settings(self, machine)
         settings = FilePaths(Path(self.backend.environment(machine)[ROOT_ENVIRONMENT])).settings
-        settings.write_text(f"{settings.read_text()}shutdown_limit_s = {SHUTDOWN_LIMIT_S}\n")
+        settings.write_text(f"{settings.read_text()}shutdown_limit_s = {SHUTDOWN_TIMEOUT_S}\n")
 
 
 @pytest.fixture
 def lab() -> Iterator[Lab]:
     with on_loopback("d-slow", 2) as made:
         Impatient(made.plan, made.backend, made.directory, lambda _: None, PROGRAM).bring_up()
-        until("both vote", lambda: len(voters_up(made)) == 2, LIMIT_S)
+        until("both vote", lambda: len(voters_up(made)) == 2, TIMEOUT_S)
         yield made
 
 
@@ -54,5 +54,5 @@ def test_node_ends_after_its_shutdown_limit_if_a_resource_does_not_stop(lab: Lab
     obstacle.touch()
     quorate_output(lab, 1, "node", "stop", "node2")
     # The resource would block the stop for ever: it stops only when the obstacle is gone, and the obstacle stays.
-    until("node2 has ended", lambda: lab.backend.processes(lab.machine(2)) == [], 5.0 * SHUTDOWN_LIMIT_S)
+    until("node2 has ended", lambda: lab.backend.processes(lab.machine(2)) == [], 5.0 * SHUTDOWN_TIMEOUT_S)
     assert obstacle.exists()

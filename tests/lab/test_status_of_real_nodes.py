@@ -30,7 +30,7 @@ from quorate.schema.groups import NewGroup
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
-LIMIT_S = 90.0
+TIMEOUT_S = 90.0
 SLEEPER = "/bin/sleep 86394.5"
 MANY_GROUPS = 400
 HEARTBEATS, DATABASE = ("udp dport 7401",) * 2, ("tcp dport { 7402, 7403 }",) * 2
@@ -84,7 +84,7 @@ def state(cluster: Cluster, node: str) -> str:
 def lose(cluster: Cluster, node: str) -> None:
     """Switch a node off, and wait until the cluster has noticed."""
     cluster.lab.power_off(node)
-    until(f"{node} is down", lambda: state(cluster, node) in {"down", "in_quarantine"}, LIMIT_S)
+    until(f"{node} is down", lambda: state(cluster, node) in {"down", "in_quarantine"}, TIMEOUT_S)
 
 
 def client_of(cluster: Cluster, node: str) -> OpenedCluster:
@@ -99,7 +99,7 @@ def test_stopped_node_comes_back_with_the_proposed_command(cluster: Cluster) -> 
     stop(cluster, "node3")
     assert "node3" in (problem(cluster, "store_no_further_loss", "node1") or "")
     solve(cluster, "node_not_up")
-    until("votes are spare", lambda: problem(cluster, "store_no_further_loss", "node1") is None, LIMIT_S)
+    until("votes are spare", lambda: problem(cluster, "store_no_further_loss", "node1") is None, TIMEOUT_S)
 
 
 def test_node_outside_is_admitted_after_the_proposed_ports_were_opened(cluster: Cluster) -> None:
@@ -123,9 +123,9 @@ def test_joining_node_is_admitted_after_the_proposed_wait(cluster: Cluster) -> N
             found.extend(shown.remedy for shown in problems if shown.code == "node_joining")
             return bool(found)
 
-        until("the status shows node_joining", is_joining, LIMIT_S)
+        until("the status shows node_joining", is_joining, TIMEOUT_S)
     assert found[0] == "wait up to 10 s: the cluster will admit node3; if not, look on node3: quorate status"
-    until("node3 is up", lambda: state(cluster, "node3") == "up", LIMIT_S)
+    until("node3 is up", lambda: state(cluster, "node3") == "up", TIMEOUT_S)
 
 
 def test_node_with_an_older_release_is_admitted_with_the_proposed_version(cluster: Cluster) -> None:
@@ -139,7 +139,7 @@ def test_node_with_an_older_release_is_admitted_with_the_proposed_version(cluste
 
     # Such a node does not ask to be admitted, so only its own status knows the reason.
     assert f"as on the other nodes: {VERSION}" in solve(cluster, "node_outside", install)
-    until("node3 is up", lambda: state(cluster, "node3") == "up", LIMIT_S)
+    until("node3 is up", lambda: state(cluster, "node3") == "up", TIMEOUT_S)
 
 
 def test_last_voter_gets_a_majority_after_the_named_nodes_were_started(cluster: Cluster) -> None:
@@ -158,10 +158,10 @@ def test_quarantine_ends_with_the_proposed_command(cluster: Cluster) -> None:
     try:
         lose(cluster, "node3")
         cluster.lab.power_on("node3", PROGRAM)
-        until("once is forgiven", lambda: state(cluster, "node3") == "up", LIMIT_S)
+        until("once is forgiven", lambda: state(cluster, "node3") == "up", TIMEOUT_S)
         lose(cluster, "node3")
         solve(cluster, "node_quarantined", lambda: cluster.lab.power_on("node3", None))
-        until("node3 is up", lambda: state(cluster, "node3") == "up", LIMIT_S)
+        until("node3 is up", lambda: state(cluster, "node3") == "up", TIMEOUT_S)
     finally:
         cluster.scenario.cli(1, "cluster", "set", "quarantine_threshold=3")
 
@@ -174,7 +174,7 @@ def test_suspended_quarantine_ends_with_the_proposed_command(cluster: Cluster) -
         with contextlib.ExitStack() as firewall:
             firewall.enter_context(dropping(cluster, ("node3",), *HEARTBEATS))
             cluster.run_node("node3")
-            until("its vote counts", lambda: cluster.scenario.all_vote(3), LIMIT_S)
+            until("its vote counts", lambda: cluster.scenario.all_vote(3), TIMEOUT_S)
             lose(cluster, "node2")
             solve(cluster, "quarantine_suspended", firewall.close)
     finally:
@@ -216,7 +216,7 @@ def test_resource_on_probation_starts_after_the_shown_fault_was_corrected(cluste
 
     read = solve(cluster, "resource_on_probation", correct)
     assert "no-such-program" in read
-    until("the group is online", lambda: problem(cluster, "group_failed", "node1") is None, LIMIT_S)
+    until("the group is online", lambda: problem(cluster, "group_failed", "node1") is None, TIMEOUT_S)
 
 
 def test_resource_that_does_not_stop_is_ended_with_the_proposed_command(cluster: Cluster) -> None:
@@ -256,16 +256,16 @@ def test_failure_inside_a_resource_ends_after_a_repair_and_after_a_restart(clust
     solve(cluster, "embedded_failure", fault(cluster).unlink)
     fault(cluster).touch()
     solve(cluster, "embedded_failure", way=1)
-    until("the group is online", lambda: problem(cluster, "group_not_online", "node1") is None, LIMIT_S)
+    until("the group is online", lambda: problem(cluster, "group_not_online", "node1") is None, TIMEOUT_S)
 
 
 def test_too_large_checkpoint_travels_after_the_limit_was_raised_as_proposed(cluster: Cluster) -> None:
     make_group(cluster)
     cluster.execute("node3", "sh", "-c", "mkdir /run/site && echo old >/run/site/state")
     cluster.scenario.cli(1, "resource", "checkpoints", "--add", "part", "/run/site")
-    until("it is saved", lambda: "node3" in cluster.scenario.cli(1, "resource", "checkpoints", "part"), LIMIT_S)
+    until("it is saved", lambda: "node3" in cluster.scenario.cli(1, "resource", "checkpoints", "part"), TIMEOUT_S)
     cluster.execute("node3", "sh", "-c", "echo new >/run/site/state && head -c 2000000 /dev/zero >/run/site/large")
-    until("it is not saved", lambda: problem(cluster, "checkpoint_not_saved", "node1") is not None, LIMIT_S)
+    until("it is not saved", lambda: problem(cluster, "checkpoint_not_saved", "node1") is not None, TIMEOUT_S)
     cluster.scenario.cli(1, "resource", "stop", "part", "--wait")
     cluster.scenario.cli(1, "resource", "start", "part", "--wait")
     solve(cluster, "checkpoint_not_saved", way=1)
@@ -336,7 +336,7 @@ def join(cluster: Cluster, node: str, *words: str, program: tuple[str, ...] = PR
     machine = cluster.lab.machine(node)
     networks = [f"--network={net.name}={net.address(machine.host)}/24" for net in machine.networks if net.name in "ab"]
     line = (*program, "node", "join", *(words or (token(cluster), *networks)), "--node-name", node)
-    done = backends.run(cluster.lab.backend, machine, line, limit_s=LIMIT_S, capture=True)
+    done = backends.run(cluster.lab.backend, machine, line, timeout_s=TIMEOUT_S, capture=True)
     return done.returncode, done.stderr
 
 
@@ -355,13 +355,15 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
         cluster.scenario.cli(1, "node", "pause", node)
     solve(cluster, "eviction_waits_for_group")
     fault(cluster).unlink()
-    until("node3 is evicted", lambda: state(cluster, "node3") == "", LIMIT_S)
+    until("node3 is evicted", lambda: state(cluster, "node3") == "", TIMEOUT_S)
     recipe = cluster.lab.recipe(lambda _: None, PROGRAM)
     for node in ("node1", "node2"):  # two voters have no majority while one of them restarts with new keys
         recipe.run_with_retries(cluster.lab.machine(1), "node", "resume", node)
     machine = cluster.lab.machine("node3")
     until(
-        "its machine has ended", lambda: not backends.processes_by_role(cluster.lab.backend.processes(machine)), LIMIT_S
+        "its machine has ended",
+        lambda: not backends.processes_by_role(cluster.lab.backend.processes(machine)),
+        TIMEOUT_S,
     )
     for words, named in (
         (("q1-no-token", "--network=a=10.77.1.3/24"), "copy the complete token"),
@@ -380,7 +382,7 @@ def test_reinstalled_machine_joins_after_the_proposed_eviction_and_version(clust
     assert (status, "name_of_lost_node" in said) == (2, True), said
     (evict, *_) = commands_in(said)
     execute(cluster, "node1", evict)
-    until("the lost node is evicted", lambda: state(cluster, "node3") == "", LIMIT_S)
+    until("the lost node is evicted", lambda: state(cluster, "node3") == "", TIMEOUT_S)
     status, said = join(cluster, "node3", program=other_release(cluster, RELEASE + 2))
     assert (status, f"as on the other nodes: {VERSION}" in said) == (2, True), said
     status, said = join(cluster, "node3")

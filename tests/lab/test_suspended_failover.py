@@ -11,7 +11,7 @@ from quorate.lab.scenario import PROGRAM, Scenario
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 90.0
+TIMEOUT_S = 90.0
 
 
 def problems(lab: Lab) -> set[str]:
@@ -22,14 +22,14 @@ def problems(lab: Lab) -> set[str]:
 def test_reached_expulsion_limit_is_reported_and_an_operator_can_resume_failover() -> None:
     with on_loopback("d-radius", 5) as lab:
         lab.recipe(lambda _: None, PROGRAM).bring_up()
-        until("all vote", lambda: len(voters_up(lab)) == 5, LIMIT_S)
+        until("all vote", lambda: len(voters_up(lab)) == 5, TIMEOUT_S)
         quorate_output(lab, 1, "cluster", "set", "expulsion_limit=1")
         lab.power_off(5)
-        until("node5 is out", lambda: shown(lab, "node", "show", "node5").get("state") == "down", LIMIT_S)
-        until("the cluster says so", lambda: "failover_suspended" in problems(lab), LIMIT_S)
+        until("node5 is out", lambda: shown(lab, "node", "show", "node5").get("state") == "down", TIMEOUT_S)
+        until("the cluster says so", lambda: "failover_suspended" in problems(lab), TIMEOUT_S)
         lab.power_off(4)
-        until("node4 is suspected", lambda: shown(lab, "node", "show", "node4").get("suspected") is True, LIMIT_S)
+        until("node4 is suspected", lambda: shown(lab, "node", "show", "node4").get("suspected") is True, TIMEOUT_S)
         Cluster(Scenario(lab, print)).until_cluster_had_its_chance("node1", "node2", "node3")
         assert shown(lab, "node", "show", "node4").get("state") == "up", "without the limit it would be out by now"
         quorate_output(lab, 1, "cluster", "resume-failover", "--reason", "two plugs pulled")
-        until("node4 is out", lambda: shown(lab, "node", "show", "node4").get("state") == "down", LIMIT_S)
+        until("node4 is out", lambda: shown(lab, "node", "show", "node4").get("state") == "down", TIMEOUT_S)

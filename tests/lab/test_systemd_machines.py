@@ -19,7 +19,7 @@ from quorate.lab.cluster import Lab
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("systemd", "procps")]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 UNIT = (
     r"[Service]\nExecStart=/bin/sleep 86400\nExecReload=/bin/sleep 0.2\nRestart=always\n"
     r"[Install]\nWantedBy=multi-user.target\n"
@@ -32,12 +32,12 @@ def lab() -> Iterator[Lab]:
     """Two nodes with systemd, which form a cluster."""
     with with_systemd("systemd", 2) as made:
         made.recipe(lambda _: None).bring_up()  # it returns before node2 answers
-        until("node2 is up", lambda: node_states(made, 2) == {"node1": "up", "node2": "up"}, LIMIT_S)
+        until("node2 is up", lambda: node_states(made, 2) == {"node1": "up", "node2": "up"}, TIMEOUT_S)
         yield made
 
 
 def output(lab: Lab, *words: str, on: int = 1) -> str:
-    done = backends.run(lab.backend, lab.machine(on), words, limit_s=LIMIT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(on), words, timeout_s=TIMEOUT_S, capture=True)
     return done.stdout.strip() or done.stderr.strip()
 
 
@@ -106,7 +106,7 @@ def test_unit_that_crashes_is_restarted_by_the_cluster_and_not_by_systemd(lab: L
     until(
         "the unit runs again",
         lambda: output(lab, "systemctl", "show", "--value", "-p", "MainPID", "clock", on=here) not in {before, "0"},
-        LIMIT_S,
+        TIMEOUT_S,
     )
     assert output(lab, "systemctl", "show", "--value", "-p", "NRestarts", "clock", on=here) == "0"
     explained = quorate_output(lab, 1, "explain", "resource", "clock")
@@ -118,7 +118,7 @@ def test_unit_that_crashes_during_its_reload_is_restarted(lab: Lab) -> None:
     reload = "systemctl reload --no-block clock; until pgrep -x sleep -a | grep -q 0.2; do :; done"
     words = f"{reload}; {main}; kill -9 $({main})"
     killed = output(lab, "sh", "-c", words, on=here)
-    until("the unit runs again", lambda: output(lab, *main.split(), on=here) not in {killed, "0"}, LIMIT_S)
+    until("the unit runs again", lambda: output(lab, *main.split(), on=here) not in {killed, "0"}, TIMEOUT_S)
 
 
 def test_unit_that_the_machine_needs_is_refused(lab: Lab) -> None:
@@ -152,7 +152,7 @@ def test_sentinel_ends_a_unit_whose_resource_host_was_killed(lab: Lab) -> None:
             runs_only_on_the_owner(lab)
             and output(lab, "systemctl", "show", "--value", "-p", "InvocationID", "clock", on=owner(lab)) != before
         ),
-        LIMIT_S,
+        TIMEOUT_S,
     )
 
 
@@ -160,14 +160,14 @@ def test_unit_ends_if_all_processes_of_quorate_are_killed_at_once(lab: Lab) -> N
     here = owner(lab)
     ended = "while systemctl -q is-active clock; do sleep 0.1; done; echo ended"
     assert output(lab, "sh", "-c", f"systemctl kill -s KILL --kill-who=all quorate; {ended}", on=here) == "ended"
-    until("the unit runs on its owner again", lambda: runs_only_on_the_owner(lab), LIMIT_S)
+    until("the unit runs on its owner again", lambda: runs_only_on_the_owner(lab), TIMEOUT_S)
 
 
 def test_unit_can_be_started_by_everybody_after_its_resource_was_deleted(lab: Lab) -> None:
     quorate_output(lab, 1, "group", "stop", "clock", "--wait")
     assert active(lab) == [False, False]
     quorate_output(lab, 1, "group", "delete", "clock", "--force")
-    until("nothing limits the unit", lambda: "quorate" not in output(lab, "systemctl", "cat", "clock"), LIMIT_S)
+    until("nothing limits the unit", lambda: "quorate" not in output(lab, "systemctl", "cat", "clock"), TIMEOUT_S)
     output(lab, "systemctl", "start", "clock")
     assert active(lab) == [True, False]
 
@@ -177,18 +177,18 @@ def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(l
     output(lab, "sh", "-c", "touch /etc/kept && sync /etc")
     previous = incarnations_up(lab)
     lab.power_off(1)
-    until("node2 has lost its lease", lambda: "_and_lease_over" in str(shown(lab, "status", on=2)), LIMIT_S)
+    until("node2 has lost its lease", lambda: "_and_lease_over" in str(shown(lab, "status", on=2)), TIMEOUT_S)
     lab.power_on(1)
     assert output(lab, "ls", "/etc/kept") == "/etc/kept"
     assert not Path("/etc/kept").exists()
     # Without a majority, nobody could record the end of node1's incarnation. Node2 was only suspended.
-    until("both nodes are up again", lambda: len(now := incarnations_up(lab)) == 2 and now != previous, LIMIT_S)
+    until("both nodes are up again", lambda: len(now := incarnations_up(lab)) == 2 and now != previous, TIMEOUT_S)
 
 
 @variant
 def test_restarted_node_is_up_when_the_command_ends(lab: Lab) -> None:
     # Without the vote of node1, which has just started, the cluster could not go on while node2 restarts.
-    until("both nodes vote", lambda: len(voters_up(lab)) == 2, LIMIT_S)
+    until("both nodes vote", lambda: len(voters_up(lab)) == 2, TIMEOUT_S)
     quorate_output(lab, 1, "node", "restart", "node2", "--wait")
     assert node_states(lab) == {"node1": "up", "node2": "up"}
 

@@ -28,7 +28,7 @@ pytestmark = [
     pytest.mark.needs("systemd", "postgresql", "redis", "podman", "libvirt", "qemu", "procps"),
 ]
 
-LIMIT_S = 45.0
+TIMEOUT_S = 45.0
 """Shorter than the minute after which PostgreSQL exits by itself if its lock file is missing."""
 NODES = (1, 2, 3)
 DATA = "/var/lib/postgresql/quorate"
@@ -45,7 +45,7 @@ def lab() -> Iterator[Lab]:
 
 
 def shell(lab: Lab, node: int | str, command: str) -> str:
-    done = backends.run(lab.backend, lab.machine(node), ("sh", "-c", command), limit_s=90, capture=True)
+    done = backends.run(lab.backend, lab.machine(node), ("sh", "-c", command), timeout_s=90, capture=True)
     return (done.stdout + done.stderr).strip()
 
 
@@ -66,7 +66,7 @@ def until_status(lab: Lab, code: str, *words: str, on: int = 1) -> None:
         return any(code in one["code"] and all(word in one["what"] for word in words) for one in problems)
 
     try:
-        until(f"the status has {code} with {words}", is_shown, LIMIT_S)
+        until(f"the status has {code} with {words}", is_shown, TIMEOUT_S)
     finally:
         print(shell(lab, on, "quorate status"))
 
@@ -117,7 +117,7 @@ def database(lab: Lab, created: None) -> Iterator[None]:
     yield
     lab.heal()
     until_whole(lab, "db")
-    until("clients get in", lambda: sql(lab, "SELECT 1") == "1", LIMIT_S)
+    until("clients get in", lambda: sql(lab, "SELECT 1") == "1", TIMEOUT_S)
     check_nothing_lost([] if sql(lab, "TABLE written") == "7" else ["the row"])
 
 
@@ -126,13 +126,13 @@ def test_postgresql_returns_under_control_after_pg_ctl(lab: Lab) -> None:
     started = sql(lab, "SELECT pg_postmaster_start_time()")
     assert "signaled" in shell(lab, 3, f"{PG_CTL} reload")
     shell(lab, 2, f"{PG_CTL} restart")
-    until("the standby is under control", lambda: not outside(lab, 2, "postgres"), LIMIT_S)
+    until("the standby is under control", lambda: not outside(lab, 2, "postgres"), TIMEOUT_S)
     until_whole(lab, "db")
     assert sql(lab, "SELECT pg_postmaster_start_time()") == started
     for command in ("restart", "stop"):
         shell(lab, 3, f"{PG_CTL} -t 5 {command}")
-        until("the primary is under control", lambda: not outside(lab, 3, "postgres"), LIMIT_S)
-        until("clients get in", lambda: sql(lab, "TABLE written") == "7", LIMIT_S)
+        until("the primary is under control", lambda: not outside(lab, 3, "postgres"), TIMEOUT_S)
+        until("clients get in", lambda: sql(lab, "TABLE written") == "7", TIMEOUT_S)
         assert until_whole(lab, "db") == 3
 
 
@@ -140,7 +140,7 @@ def test_postgresql_returns_under_control_after_pg_ctl(lab: Lab) -> None:
 def test_postgresql_is_stopped_on_a_node_without_a_lease_also_after_a_boot(lab: Lab) -> None:
     sync_disk(lab, 3)
     lab.power_off(3)
-    until("another node serves", lambda: sql(lab, "TABLE written") == "7", LIMIT_S)
+    until("another node serves", lambda: sql(lab, "TABLE written") == "7", TIMEOUT_S)
     lab.cut(3, "others")
     lab.power_on(3)
     shell(lab, 3, f"rm {DATA}/postmaster.pid; {PG_CTL} -o '-k /tmp' start")
@@ -162,7 +162,7 @@ def test_postgresql_in_maintenance_is_only_reported_and_keeps_its_lock(lab: Lab,
         assert "server is running" in shell(lab, 3, f"{PG_CTL} status")
     finally:
         cluster(lab, f"{target} --off")
-    until("the server is stopped", lambda: not outside(lab, 3, "postgres"), LIMIT_S)
+    until("the server is stopped", lambda: not outside(lab, 3, "postgres"), TIMEOUT_S)
 
 
 @pytest.mark.usefixtures("database")
@@ -179,7 +179,7 @@ def test_postgresql_serves_elsewhere_if_the_unit_of_debian_has_its_port(lab: Lab
     try:
         assert shell(lab, 3, f"systemctl start postgresql@{version}-main || tail /var/log/postgresql/*") == ""
         cluster(lab, "group start db")
-        until("clients get in", lambda: sql(lab, "TABLE written") == "7", LIMIT_S)
+        until("clients get in", lambda: sql(lab, "TABLE written") == "7", TIMEOUT_S)
         until_status(lab, "replica", "node3", "port 5432", f"postgresql@{version}-main.service")
         assert outside(lab, 3, "postgres"), "a server with other data keeps running"
     finally:
@@ -190,7 +190,7 @@ def test_redis_that_is_started_on_a_suspended_node_is_stopped(lab: Lab) -> None:
     shell(lab, 1, "umask 077; echo hush >/run/password")
     with group(lab, "cache", "--redis --secret-file password=/run/password acceptable_loss=any"):
         lab.cut(3, "others")
-        until("node3 is down", lambda: node_states(lab).get("node3") == "down", LIMIT_S)
+        until("node3 is down", lambda: node_states(lab).get("node3") == "down", TIMEOUT_S)
         shell(lab, 3, "runuser -u redis -- redis-server --dir /var/lib/redis/quorate --port 7000 --daemonize yes")
         until_status(lab, STOPPED, "Redis", "node3", on=3)
         check_one_owner(outside(lab, 3, "redis-server"))
@@ -206,10 +206,10 @@ def test_container_with_copies_is_reported_and_stopped_after_podman_restart(lab:
     for node in NODES:
         shell(lab, node, f"{IMAGE}; rm /etc/containers/containers.conf")  # these machines have only cgroup v2
     cluster(lab, "add box --instances 3 --container localhost/box:1 'command=/bin/sleep 86433' stop_grace_s=0")
-    until("all run", lambda: all(shell(lab, node, "pgrep -f ^/bin/sleep.86433") for node in NODES), LIMIT_S)
+    until("all run", lambda: all(shell(lab, node, "pgrep -f ^/bin/sleep.86433") for node in NODES), TIMEOUT_S)
     cluster(lab, "group maintenance box --reason repair")
     shell(lab, 3, "kill -KILL $(pgrep -f ^/bin/sleep.86433)")
-    until("it has crashed", lambda: not shell(lab, 3, "pgrep -x conmon"), LIMIT_S)
+    until("it has crashed", lambda: not shell(lab, 3, "pgrep -x conmon"), TIMEOUT_S)
     print("$ podman", shell(lab, 3, "podman restart --all >/tmp/said 2>&1; cat /tmp/said"))
     until_status(lab, RUNS, "container", "node3")
     cluster(lab, "group maintenance box --off")
@@ -245,14 +245,14 @@ def test_virtual_machine_that_is_started_by_hand_does_not_run_twice(lab: Lab) ->
         shell(lab, 2, "virsh create /run/guest.xml")
         until_status(lab, RUNS, "machine guest", "node2")
         cluster(lab, f"resource maintenance {resource} --off")
-        until("node3 notices", lambda: shown(lab, "group", "show", "guest")["state"] != "online", LIMIT_S)
+        until("node3 notices", lambda: shown(lab, "group", "show", "guest")["state"] != "online", TIMEOUT_S)
         assert machines() == [2], "it is the only one"
         shell(lab, 2, "virsh destroy guest")
         assert until_whole(lab, "guest") == 3
 
         lab.cut(3, "others")
-        until("the lease has expired", lambda: not machines(), LIMIT_S)
-        until("libvirt knows that", lambda: "guest" not in shell(lab, 3, "virsh list"), LIMIT_S)
+        until("the lease has expired", lambda: not machines(), TIMEOUT_S)
+        until("libvirt knows that", lambda: "guest" not in shell(lab, 3, "virsh list"), TIMEOUT_S)
         shell(lab, 3, "virsh create /run/guest.xml")
         until_status(lab, STOPPED, "machine guest", "node3", on=3)
         assert machines() == []

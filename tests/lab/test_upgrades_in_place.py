@@ -33,7 +33,7 @@ def test_no_lease_ends_and_no_answer_is_missing_during_upgrades(three_machines: 
     with under_watch(three_machines):
         lab, began_s = three_machines.lab, boot_time_s()
         logs, programs = NodeLogs(lab.directory), group_processes(lab, lab.machine(PREFERRED_NODE))
-        with busy_programs(busy, limit_s=600.0) if busy else contextlib.nullcontext():
+        with busy_programs(busy, timeout_s=600.0) if busy else contextlib.nullcontext():
             upgrade(three_machines, count)
         assert logs.stops() == []
         assert group_processes(lab, lab.machine(PREFERRED_NODE)) == programs

@@ -18,7 +18,7 @@ from quorate.model.etcd_versions import numbers
 from quorate.node.etcd.release_check import version_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(500)]
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 PROGRAM = "/var/lib/quorate/bin/etcd"
 
 
@@ -51,11 +51,11 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
             with seen_from_here(lab, node, "/etc/quorate/node.toml").open("a") as settings:
                 settings.write(f'etcd = "{PROGRAM}"\n')
             scenario.cli(1, "node", "upgrade", f"node{node}", "--wait")  # the new service reads the setting
-        until("all nodes report their version", lambda: versions(cluster) == {version_of(old)}, LIMIT_S)
+        until("all nodes report their version", lambda: versions(cluster) == {version_of(old)}, TIMEOUT_S)
 
         def assert_refused(program: Path) -> None:
             install(cluster, 3, program)
-            until("the status names the version", lambda: "3.5.26" in remedy(cluster, "etcd_step_refused"), LIMIT_S)
+            until("the status names the version", lambda: "3.5.26" in remedy(cluster, "etcd_step_refused"), TIMEOUT_S)
             assert "3.5.26" in quorate(lab, 1, "node", "upgrade", "node3", "--wait").stderr
             scenario.cli(3, "node", "stop", "node3", "--wait")
             assert "3.5.26" in quorate(lab, 3, "node", "run").stderr
@@ -67,7 +67,7 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
             logs, programs = NodeLogs(lab.directory), group_processes(lab, lab.machine(PREFERRED_NODE))
             for node in (1, 2, 3):
                 install(cluster, node, new)
-            until("it is advised", lambda: "node upgrade" in remedy(cluster, "member_runs_former_etcd"), LIMIT_S)
+            until("it is advised", lambda: "node upgrade" in remedy(cluster, "member_runs_former_etcd"), TIMEOUT_S)
             scenario.cli(1, "cluster", "upgrade", "--in-place", "--command", "true")
             assert versions(cluster) == {version_of(new)}
             assert (logs.stops(), group_processes(lab, lab.machine(PREFERRED_NODE))) == ([], programs)

@@ -22,7 +22,7 @@ pytestmark = [
     pytest.mark.needs("systemd", "libvirt", "qemu", "procps"),
 ]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 SERIAL = "/run/serial"
 
 GUEST = (
@@ -52,7 +52,7 @@ DEFINITION = f"""
 
 
 def run(lab: Lab, node: int, *words: str) -> str:
-    done = backends.run(lab.backend, lab.machine(node), words, limit_s=LIMIT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(node), words, timeout_s=TIMEOUT_S, capture=True)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -89,9 +89,9 @@ def lab() -> Iterator[Lab]:
 
 
 def test_virtual_machine_moves_to_another_node_without_a_restart(lab: Lab) -> None:
-    until("the guest runs", lambda: "B." in output_of_guest(lab, 1), LIMIT_S)
+    until("the guest runs", lambda: "B." in output_of_guest(lab, 1), TIMEOUT_S)
     quorate_output(lab, 1, "group", "move", "guests", "--to", "node2", "--wait")
-    until("the guest runs on node2", lambda: "." in output_of_guest(lab, 2), LIMIT_S)
+    until("the guest runs on node2", lambda: "." in output_of_guest(lab, 2), TIMEOUT_S)
     assert "B" not in output_of_guest(lab, 2)
 
 
@@ -105,12 +105,12 @@ def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) 
     old = ("--live", "--key", "quorate", "--set", '<moved assignment="1"/>')
     run(lab, 2, "virsh", "metadata", "guest", *MARK, *old)
     run(lab, 2, "virsh", "migrate", "--live", "--suspend", "--unsafe", "guest", "qemu+tcp://node1/system")
-    until("the guest runs again on node2", lambda: "B." in output_of_guest(lab, 2), LIMIT_S)
+    until("the guest runs again on node2", lambda: "B." in output_of_guest(lab, 2), TIMEOUT_S)
     assert output_of_guest(lab, 1) == "", "its old memory waits on node1"
     quorate_output(lab, 2, "group", "move", "guests", "--to", "node1", "--wait")
-    until("the guest starts anew on node1", lambda: "B." in output_of_guest(lab, 1), LIMIT_S)
+    until("the guest starts anew on node1", lambda: "B." in output_of_guest(lab, 1), TIMEOUT_S)
 
 
 def test_virtual_machine_ends_with_the_lease_of_its_node(lab: Lab) -> None:
     lab.cut(1, "others")
-    until("the guest has ended", lambda: not run(lab, 1, "sh", "-c", "pgrep qemu-system || true"), LIMIT_S)
+    until("the guest has ended", lambda: not run(lab, 1, "sh", "-c", "pgrep qemu-system || true"), TIMEOUT_S)

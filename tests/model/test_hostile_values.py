@@ -11,7 +11,7 @@ from in_every_process.loop_watch import slowdown
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, check_value, read_value
 
 LONGEST = 32_768
-CPU_LIMIT_S = 0.4
+CPU_TIMEOUT_S = 0.4
 
 
 @pytest.mark.slow
@@ -25,7 +25,7 @@ def test_every_form_checks_hostile_values_quickly(form: PropertyForm) -> None:
     for value in (*hostile_texts(LONGEST), *hostile_texts(1 << 20)):
         began_s = time.thread_time()
         check_value(text, read_value(text, value), "p")
-        assert time.thread_time() - began_s < CPU_LIMIT_S * slowdown(), (len(value), value[:20])
+        assert time.thread_time() - began_s < CPU_TIMEOUT_S * slowdown(), (len(value), value[:20])
     if form not in {PropertyForm.ANY, PropertyForm.ENVIRONMENT}:
         too_long = (*check_value(text, "/" * (LONGEST + 1), "p"), *check_value(texts, ["/"] * LONGEST, "p"))
         assert [problem.code for problem in too_long] == ["property_too_long"] * 2

@@ -22,7 +22,7 @@ pytestmark = [
 ]
 
 PREVIOUS, NEWER = "0.1", "0.2"
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 SLEEPER = "pgrep -x sleep"
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86397.5"'
 
@@ -78,8 +78,8 @@ def test_node_stops_before_the_services_that_its_disks_need(lab: Lab) -> None:
     assert execute(lab, 1, "cat /run/order").split() == ["inactive"] * 5
     assert "remote-fs.target" in execute(lab, 1, "systemctl show --property After quorate")
     execute(lab, 1, "systemctl start quorate")
-    until("the group is online", lambda: "online" in execute(lab, 1, "quorate group show app || true"), LIMIT_S)
-    until("the program runs", lambda: execute(lab, 1, f"{SLEEPER} || true") != "", LIMIT_S)
+    until("the group is online", lambda: "online" in execute(lab, 1, "quorate group show app || true"), TIMEOUT_S)
+    until("the program runs", lambda: execute(lab, 1, f"{SLEEPER} || true") != "", TIMEOUT_S)
 
 
 @variant
@@ -90,14 +90,14 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
     assert processes(lab) == before
     lab.kill(1, ["service"])
     lab.kill(1, ["host"])
-    until("the node runs completely", lambda: len(processes(lab)) == len(before), LIMIT_S)
+    until("the node runs completely", lambda: len(processes(lab)) == len(before), TIMEOUT_S)
     assert set(processes(lab).values()) == {PREVIOUS}, "a process that starts again has the version of its node"
     until(
         "the status names the newer version",
         lambda: f"use {NEWER}, while all groups keep running" in status(lab),
-        LIMIT_S,
+        TIMEOUT_S,
     )
-    until("the program runs again", lambda: execute(lab, 1, f"{SLEEPER} || true") != "", LIMIT_S)
+    until("the program runs again", lambda: execute(lab, 1, f"{SLEEPER} || true") != "", TIMEOUT_S)
     program = execute(lab, 1, SLEEPER)
     broken = "mkdir -p 0.3/bin; printf '#!/bin/sh\\necho broken >&2; exit 1' >0.3/bin/python; chmod +x 0.3/bin/python"
     execute(lab, 1, f"cd /usr/lib/quorate; {broken}; ln -sfn 0.3 current")
@@ -106,14 +106,14 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
     assert set(processes(lab).values()) == {PREVIOUS}
     execute(lab, 1, f"cd /usr/lib/quorate; ln -sfn {NEWER} current; rm -r 0.3; systemctl reload quorate")
     old = "only the host of the group is old, and the database member, whose etcd has not changed"
-    until(old, lambda: sorted(processes(lab).values()).count(PREVIOUS) == 2, LIMIT_S)
+    until(old, lambda: sorted(processes(lab).values()).count(PREVIOUS) == 2, TIMEOUT_S)
     assert execute(lab, 1, SLEEPER) == program, "the program runs on"
     assert "to use" not in status(lab)
     upgrade = "quorate cluster upgrade --timeout 0 --command 'echo {node} {address}' 2>&1"
     assert "no other node can take app" in execute(lab, 1, upgrade, status=2), "the only node is not redundant"
     assert "node1 10.77." in execute(lab, 1, f"{upgrade} --accept-outage --timeout 60")
     assert set(processes(lab).values()) == {NEWER}
-    until("the group is online again", lambda: "online" in execute(lab, 1, "quorate group show app"), LIMIT_S)
+    until("the group is online again", lambda: "online" in execute(lab, 1, "quorate group show app"), TIMEOUT_S)
     assert "to use" not in status(lab)
     execute(lab, 1, f"/usr/lib/quorate/package/bin/delete-unused-versions {NEWER}")  # as the next installation does
     assert execute(lab, 1, "ls /usr/lib/quorate").split() == [NEWER, "current", "package"]

@@ -29,7 +29,7 @@ pytestmark = [
     pytest.mark.needs("systemd", "mmdebstrap", "ssh", "nginx", "curl", "procps"),
 ]
 
-LIMIT_S = 120.0
+TIMEOUT_S = 120.0
 
 
 ADDRESS = "10.77.9.80"
@@ -55,12 +55,12 @@ def status(lab: Lab, number: int) -> str:
 
 
 def until_three_vote(lab: Lab, asked: int) -> None:
-    until("three nodes vote", lambda: "3 of 3 voters up" in status(lab, asked), LIMIT_S)
+    until("three nodes vote", lambda: "3 of 3 voters up" in status(lab, asked), TIMEOUT_S)
 
 
 def shut_down(lab: Lab, number: int) -> None:
     execute(lab, number, "systemctl poweroff")
-    until("the machine is off", lambda: not lab.backend.is_on(lab.machine(number)), LIMIT_S)
+    until("the machine is off", lambda: not lab.backend.is_on(lab.machine(number)), TIMEOUT_S)
 
 
 def owner(lab: Lab, number: int) -> int:
@@ -72,11 +72,11 @@ def owner(lab: Lab, number: int) -> int:
 
 def is_served(lab: Lab) -> bool:
     request = ("curl", "--silent", "--fail", "--max-time", "5", "--output", "/dev/null", f"http://{ADDRESS}/")
-    return backends.run(lab.backend, lab.machine("client"), request, limit_s=LIMIT_S, capture=True).returncode == 0
+    return backends.run(lab.backend, lab.machine("client"), request, timeout_s=TIMEOUT_S, capture=True).returncode == 0
 
 
 def until_clients_are_served(lab: Lab) -> None:
-    until("the web server answers clients", lambda: is_served(lab), LIMIT_S)
+    until("the web server answers clients", lambda: is_served(lab), TIMEOUT_S)
 
 
 @contextlib.contextmanager
@@ -119,7 +119,7 @@ def three_machines(name: str, system: Path, package: Path) -> Iterator[Lab]:
                 follow(made, number, install)
             print(follow(made, 1, four, typed="yes"))
             until_clients_are_served(made)
-            until("the drill is over", lambda: "succeeded" in execute(made, 1, "quorate drill list"), LIMIT_S)
+            until("the drill is over", lambda: "succeeded" in execute(made, 1, "quorate drill list"), TIMEOUT_S)
             until_three_vote(made, 2)
             yield made
     shutil.rmtree(system)
@@ -140,7 +140,7 @@ def test_cluster_goes_from_debian_12_to_13_node_by_node_while_its_group_answers(
     output_of(*apt, "--download-only", "full-upgrade")  # the machines reach no mirror
     upgrade = "DEBIAN_FRONTEND=noninteractive apt-get -qy --no-download --no-install-recommends full-upgrade"
     with three_machines("dist", system, package) as lab:
-        until("the drill has its incident", lambda: "n1" in execute(lab, 1, "quorate incident list"), LIMIT_S)
+        until("the drill has its incident", lambda: "n1" in execute(lab, 1, "quorate incident list"), TIMEOUT_S)
         incidents = execute(lab, 1, "quorate incident list")
         for number in (3, 2, 1):
             other = number % 3 + 1
@@ -186,7 +186,7 @@ def test_service_goes_on_when_its_machine_ends_and_the_machine_comes_back(lab: L
             shut_down(lab, ended)
         case _:
             lab.power_off(ended)
-    until("another node runs the group", lambda: owner(lab, other) != ended, LIMIT_S)
+    until("another node runs the group", lambda: owner(lab, other) != ended, TIMEOUT_S)
     until_clients_are_served(lab)
     if end == "stop":
         execute(lab, ended, "systemctl start quorate")

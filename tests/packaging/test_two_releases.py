@@ -30,7 +30,7 @@ pytestmark = [
 PREVIOUS_COMMIT = "8c715fb4f5333702dd525db3ca9f42c1caa239b6"
 """The previous release. Its package gets the Python and the etcd of the distribution."""
 PREVIOUS, NEWER = "0.1", "0.2"
-LIMIT_S = 120.0
+TIMEOUT_S = 120.0
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86396.5"'
 
 
@@ -96,7 +96,7 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(previous
             for asked in (1, 3):
                 move_to_each(lab, asked)
         bundled = version_of(bundled_etcd())
-        until("all members run the bundled etcd", lambda: {*versions(lab, 1, "etcd").values()} == {bundled}, LIMIT_S)
+        until("all members run the bundled etcd", lambda: {*versions(lab, 1, "etcd").values()} == {bundled}, TIMEOUT_S)
         execute(lab, 1, "quorate node restart node2 --wait")
         move_to_each(lab, 2)
         assert "error" not in execute(lab, 1, "quorate status")
@@ -109,7 +109,7 @@ def until_replicated(lab: Lab) -> None:
         roles = sorted(one["role"] for one in (group.get("replication") or {}).get("replicas", ()))
         return group.get("state") == "online" and roles == ["complete", "complete", "primary"]
 
-    until("all replicas count", lambda: is_whole("db") and is_whole("cache"), LIMIT_S)
+    until("all replicas count", lambda: is_whole("db") and is_whole("cache"), TIMEOUT_S)
 
 
 def sql(lab: Lab, statement: str) -> str:
@@ -138,7 +138,7 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(previou
         ):
             execute(lab, 1, f"quorate {words}")
         until_replicated(lab)
-        until("the first backup", lambda: "full" in execute(lab, 1, "quorate postgresql backups db"), LIMIT_S)
+        until("the first backup", lambda: "full" in execute(lab, 1, "quorate postgresql backups db"), TIMEOUT_S)
         first = json.loads(execute(lab, 1, "quorate postgresql backups db --json"))["backups"][0]["name"]
         sql(lab, "CREATE TABLE written AS SELECT 0 AS number")
         execute(lab, 1, "redis-cli -e set a 7")
@@ -161,7 +161,7 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(previou
         for number in (1, 3):
             execute(lab, 2, f"quorate node restart node{number} --wait")
             until_replicated(lab)
-        until("a verification", lambda: "ago, verified" in execute(lab, 1, "quorate group show db"), LIMIT_S)
+        until("a verification", lambda: "ago, verified" in execute(lab, 1, "quorate group show db"), TIMEOUT_S)
         assert "database_backup_problem" not in execute(lab, 1, "quorate status --json")
         execute(lab, 1, f"quorate postgresql restore db --yes --backup {first}")
         assert sql(lab, "SELECT count(*) FROM written") == "4"

@@ -130,10 +130,10 @@ def directory(tmp_path: Path) -> Iterator[Path]:
         group.rmdir()
 
 
-def come_online(service: ServiceEnd, fault: str, resource: str = "r", limit_ms: int = 60_000) -> State:
+def come_online(service: ServiceEnd, fault: str, resource: str = "r", timeout_ms: int = 60_000) -> State:
     """Bring a resource with this fault online. Return its state after the attempt."""
     properties: dict[str, PropertyValue] = {"fault": f"online {fault}"}
-    service.send(Open(resource, "faulty_type:Faulty", "faulty", properties, deadlock_timeout_ms=limit_ms))
+    service.send(Open(resource, "faulty_type:Faulty", "faulty", properties, deadlock_timeout_ms=timeout_ms))
     service.send(Online(resource, 1))
     state = service.until(lambda report: isinstance(report, State) and report.state.value in ("online", "failed"))
     assert isinstance(state, State)
@@ -172,7 +172,7 @@ def test_type_without_end_of_its_memory_fails_and_a_blocked_event_loop_ends_its_
     with own_host(directory) as host:
         service = host.connect()
         assert come_online(service, "takes_memory", "s").detail == "online raised MemoryError()"
-        assert come_online(service, "blocks_on_signal", limit_ms=2000).state.value == "online"
+        assert come_online(service, "blocks_on_signal", timeout_ms=2000).state.value == "online"
         host.process.send_signal(signal.SIGUSR1)
         assert host.wait() == EXIT_DEADLOCK
 

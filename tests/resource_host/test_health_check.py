@@ -17,7 +17,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.sdk.memory import MemoryProcesses, World
 from quorate.wire.host_channel import Open
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 HOUR_MS = 3_600_000
 
 
@@ -59,7 +59,7 @@ async def repeating(spec: Open) -> AsyncIterator[tuple[RepeatedCheck, asyncio.Qu
     check: RepeatedCheck = RepeatedCheck(lambda: results.put_nowait(check.result), Outages())
     check.run(spec, MemoryProcesses(World()), boot_time_s())
     try:
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             yield check, results
     finally:
         check.stop()

@@ -41,10 +41,10 @@ class Own(ResourceType):
 """
 
 
-async def look(kind: str, *, limit_s: float = 30, **properties: Any) -> NodeAnswer | None:
+async def look(kind: str, *, timeout_s: float = 30, **properties: Any) -> NodeAnswer | None:
     """Ask a type about this machine."""
     complete = complete_properties(find_manifest(kind), properties)
-    return await NodeChecks(limit_s).answer(NodeQuestion(type=kind, node="node1", properties=complete))
+    return await NodeChecks(timeout_s).answer(NodeQuestion(type=kind, node="node1", properties=complete))
 
 
 async def results(kind: str, **properties: Any) -> dict[str, tuple[bool, str]]:
@@ -132,7 +132,7 @@ async def test_type_that_does_not_answer_in_time_is_ended(tmp_path: Path, monkey
     (types_directory() / "own.py").write_text(
         OWN_TYPE.format(body=f"opened = open({str(pipe)!r}, 'w'); time.sleep(3600)")
     )
-    assert await look("own", limit_s=2) is None
+    assert await look("own", timeout_s=2) is None
     os.set_blocking(reader, True)
     assert await asyncio.to_thread(os.read, reader, 1) == b"", "the pipe has an end when no process has opened it"
     os.close(reader)

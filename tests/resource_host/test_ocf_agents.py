@@ -65,7 +65,7 @@ def test_metadata_of_an_agent_become_properties_and_time_limits() -> None:
         ("port", False, "80", ()),  # the agent has a default, so the value is not required
         ("mode", False, "", ("a", "b")),
     ]
-    assert [found.limit_ms(action) for action in ("start", "stop", "monitor", "notify")] == [
+    assert [found.timeout_ms(action) for action in ("start", "stop", "monitor", "notify")] == [
         40_000,
         120_000,
         60_000,

@@ -26,7 +26,7 @@ from quorate.sdk.replicated_type import Promotion, Replica
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
-LIMIT_S: Final = 60.0
+TIMEOUT_S: Final = 60.0
 TYPE: Final = "ocf-replicated:heartbeat:Stateful"
 
 
@@ -117,7 +117,7 @@ async def nodes(tmp_path: Path) -> AsyncIterator[Nodes]:
 async def test_replica_that_has_followed_longest_becomes_primary_although_scores_are_equal(nodes: Nodes) -> None:
     first, second = nodes.replicas[1], nodes.replicas[2]
     await first.create()
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         await nodes.own(1)
         for node in (2, 3):
             await nodes.follow(node, 1)

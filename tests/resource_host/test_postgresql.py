@@ -18,8 +18,8 @@ from in_soak import variant
 from own_user import OWN_USER
 from promises import check_nothing_lost
 from real_nodes.postgresql_replicas import (
-    LIMIT_S,
     PORT,
+    TIMEOUT_S,
     Replicas,
     Writers,
     allow_alter_system,
@@ -117,7 +117,7 @@ async def test_lasting_connection_is_renewed_when_it_is_lost_or_silent(replicas:
     second = await session()
     assert second != first
     with pytest.raises(QueryFailed, match="no response within"):
-        await server.query("SELECT pg_sleep(60)", limit_s=0.1)
+        await server.query("SELECT pg_sleep(60)", timeout_s=0.1)
     assert await session() not in {first, second}
 
 
@@ -394,7 +394,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     await first.seal()
     assert (await first.position(), await first.fits()) == (None, False)
     (replicas.directory / "away").rename(replicas.directory / "n1")
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while await first.position() is None:  # noqa: ASYNC110 - the server reads its log
             await asyncio.sleep(0.01)
 

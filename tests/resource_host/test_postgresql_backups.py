@@ -29,7 +29,7 @@ from real_nodes.postgresql_backups import (
     write,
 )
 from real_nodes.postgresql_replicas import (
-    LIMIT_S,
+    TIMEOUT_S,
     Replicas,
     Writers,
     allow_alter_system,
@@ -62,7 +62,7 @@ async def stop_archiver(node: int, command: str = "false") -> None:
 
 
 async def archive_is(node: int, command: str) -> None:
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while await ask(node, "SHOW archive_command") != f"{command}\n":  # noqa: ASYNC110 - the server loads it
             await asyncio.sleep(0.02)
 
@@ -164,7 +164,7 @@ async def test_restore_that_fails_or_is_interrupted_changes_nothing(replicas: Re
         return failure
 
     interrupted = asyncio.create_task(failure_of(first))
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while not list(replicas.directory.glob("n1.restored-*/base")):  # noqa: ASYNC110 - pgBackRest makes it
             await asyncio.sleep(0.005)
     assert "the archive ends before the target; its last commit is from" in await problem(time_s=times[-1] + 3600)
@@ -295,7 +295,7 @@ async def test_schedule_makes_backups_and_backups_can_be_turned_on_and_off(repli
     await problem_with(first, "until the primary restarts")
     await first.offline()
     await replicas.promote(1, 1)
-    async with asyncio.timeout(2 * LIMIT_S):
+    async with asyncio.timeout(2 * TIMEOUT_S):
         while lines_of(first).count("is complete") < 2:
             await first.followers()
             await asyncio.sleep(0.2)

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 from in_soak import variant
 from real_nodes.postgresql_replicas import (
-    LIMIT_S,
     PORT,
+    TIMEOUT_S,
     Replicas,
     ask,
     at,
@@ -54,7 +54,7 @@ async def ask_as_host(*replicas: Postgresql) -> None:
 
 
 async def until(is_so: Callable[[], object], *replicas: Postgresql) -> None:
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while not is_so():
             await ask_as_host(*replicas)
             await asyncio.sleep(0.05)
@@ -89,7 +89,7 @@ async def answer_of(program: asyncio.subprocess.Process, statement: str) -> str:
 async def test_commits_wait_for_two_copies_and_never_have_fewer_than_required(replicas: Replicas) -> None:
     async def commit_that_waits(row: int) -> asyncio.Task[str]:
         commit = asyncio.create_task(ask(1, f"CREATE TABLE t{row} ()"))
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while "1" not in await ask(1, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"):
                 assert not commit.done(), commit.result()
         return commit
@@ -447,7 +447,7 @@ async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
     async def write_until_copied(node: int, other: int) -> None:
         """Write rows until the other node has the slot, and until the subscriber has all of them."""
         nonlocal rows
-        async with asyncio.timeout(3 * LIMIT_S):
+        async with asyncio.timeout(3 * TIMEOUT_S):
             while True:
                 rows += 1
                 await ask(node, f"INSERT INTO written VALUES ({rows}); SELECT pg_log_standby_snapshot()")
@@ -478,7 +478,7 @@ async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
     monkeypatch.setattr(slots, "UNUSED_S", 0.0)
     await second.stop_standby()
     await first.acknowledge_by((), 0)
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while await ask(1, "SELECT slot_name FROM pg_replication_slots") != "shop\n":
             await ask_as_host(first)
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from in_soak import variant
 from real_nodes.postgresql_replicas import (
-    LIMIT_S,
     PORT,
+    TIMEOUT_S,
     Replicas,
     allow_alter_system,
     ask,
@@ -53,7 +53,7 @@ async def test_replica_that_has_missed_two_promotions_in_one_wal_file_gets_a_new
         await replicas.promote(1, generation)
     await ask(1, "CREATE TABLE late AS SELECT 'arrived'")
     await second.stand_by(at(1))
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while await second.fits():
             assert "arrived" not in await ask(2, "TABLE late"), "the test must remove a file that is needed"
             await second.position()
@@ -130,7 +130,7 @@ async def test_killed_query_is_named_and_does_not_count_against_the_node(
     scores = [int(await ask(1, f"SELECT pg_read_file('/proc/{one}/oom_score_adj')")) for one in ("self", main)]
     assert scores == [0, 300], "only the main process keeps the value"
     await ask(1, f"COPY (SELECT) TO PROGRAM 'kill -9 {child}'")  # the sandbox can have its own process ids
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while not context.failures:  # noqa: ASYNC110 - the server ends by itself
             await asyncio.sleep(0.01)
     assert context.failures[0][0] == kind
@@ -152,7 +152,7 @@ async def test_copy_is_given_up_if_the_primary_has_removed_the_wal_that_makes_it
     for file in (replicas.directory / "n2/pg_wal").glob("0*"):
         file.unlink()
     await second._server.start(standby=True)
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         with pytest.raises(ResourceFailed, match="has removed WAL"):
             await second._become_whole(at(1))
     await second.terminate()

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from in_soak import variant
 from real_nodes.postgresql_replicas import (
-    LIMIT_S,
     PORT,
+    TIMEOUT_S,
     Replicas,
     allow_alter_system,
     ask,
@@ -61,7 +61,7 @@ async def replicas() -> AsyncIterator[Replicas]:
 
 async def position_of(replica: Postgresql) -> ReplicaPosition:
     """Ask a replica as the resource host does, until it knows its position."""
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while (position := await replica.position()) is None:  # noqa: ASYNC110 - the server reads its log
             await asyncio.sleep(0.01)
     return position
@@ -128,7 +128,7 @@ async def test_silent_replica_says_why_and_takes_corrected_properties(replicas: 
     await second.terminate()
     change(second, settings=["work_mem=banana"])
     await second.seal()
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while "banana" not in second.problem():
             assert await second.position() is None
 
@@ -283,7 +283,7 @@ async def archive_everything(primary: Postgresql, node: int, directory: Path) ->
     """Ask a primary as the resource host does, until it has nothing more to archive."""
     done = "SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = 'quorate_replication'"
     assert primary.promotion is not None
-    async with asyncio.timeout(2 * LIMIT_S):
+    async with asyncio.timeout(2 * TIMEOUT_S):
         while not (await ask(node, done)).endswith(f" {primary.promotion.generation}\n"):
             await primary.followers()
             await ask(node, "SELECT pg_logical_emit_message(true, '', ''), pg_switch_wal()")
@@ -331,7 +331,7 @@ async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replic
     options = f"-c port={PORT} -c listen_addresses=127.0.0.3 -k {directory} -c hot_standby=off"
     await as_postgres(f"cd / && {PROGRAMS}/pg_ctl -D {restored} -o '{options}' -l {directory}/log --no-wait start")
     try:
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while "psql: error" in (rows := await ask(3, "TABLE written")):  # noqa: ASYNC110 - it reads the archive
                 await asyncio.sleep(0.1)
     finally:

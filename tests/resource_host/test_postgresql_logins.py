@@ -16,8 +16,8 @@ from promises import check_nothing_lost
 from real_nodes.postgresql_attacks import ASK_FOR_PASSWORD, WELCOME, false_primary, false_standby, wire
 from real_nodes.postgresql_replicas import (
     KEY,
-    LIMIT_S,
     PORT,
+    TIMEOUT_S,
     Replicas,
     Writers,
     allow_alter_system,
@@ -64,7 +64,7 @@ async def refusal(words: str) -> str:
 
 async def watch(replicas: Replicas, primary: int, standby: int, is_done: Callable[[], Awaitable[bool]]) -> None:
     """Ask both replicas what their resource hosts ask every second, at least once, until something has happened."""
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while True:
             await replicas[primary].followers()
             await replicas[standby].position()
@@ -94,7 +94,7 @@ async def check_false_primaries(replicas: Replicas, certificate: Path) -> None:
     tls.load_cert_chain(certificate)
     for context, answer in ((None, ASK_FOR_PASSWORD), (tls, ASK_FOR_PASSWORD), (tls, WELCOME)):
         visits = asyncio.Queue[None]()
-        async with false_primary(1, context, answer, visits) as got, asyncio.timeout(LIMIT_S):
+        async with false_primary(1, context, answer, visits) as got, asyncio.timeout(TIMEOUT_S):
             await replicas[2].position()
             await replicas[2].fits()
             while "cannot log in to the primary on n1" not in replicas[2].problem() and not got:
@@ -178,11 +178,11 @@ async def test_user_with_the_right_to_replicate_does_not_replace_a_replica(repli
     async def follows() -> bool:
         return "n2" in await first.followers()
 
-    async with asyncio.timeout(LIMIT_S), false_standby(1, "backup", "n2"):
+    async with asyncio.timeout(TIMEOUT_S), false_standby(1, "backup", "n2"):
         assert await ask(1, sessions) == "n2|0\n", "a tool that is named after a node does not count"
         await watch(replicas, 1, 2, follows)
         assert (await ask(1, sessions), first.problem()) == ("n2|0\n", ""), "and it is not disturbed"
-    async with asyncio.timeout(LIMIT_S), false_standby(1, "backup", "quorate:n2"):
+    async with asyncio.timeout(TIMEOUT_S), false_standby(1, "backup", "quorate:n2"):
         assert not await follows()
         assert "quorate:n2" not in await ask(1, sessions)
     assert not await follows(), "PostgreSQL remembers the false place, so its commits do not wait"

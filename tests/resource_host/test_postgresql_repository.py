@@ -102,7 +102,7 @@ class Primary(Server):
     """Answers as a primary of timeline 2. Timeline 1 has ended in file 3, and the primary writes to file 5."""
 
     @override
-    async def query(self, *statements: str, kind: str = "", limit_s: float = 0) -> list[Row]:
+    async def query(self, *statements: str, kind: str = "", timeout_s: float = 0) -> list[Row]:
         if statements == (ARCHIVER,):
             return [("t", "0", "f", "f")]
         if "pg_tablespace" in statements[0]:

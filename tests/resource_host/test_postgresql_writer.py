@@ -21,7 +21,7 @@ from real_nodes.postgresql_backups import (
     use_repository,
     write,
 )
-from real_nodes.postgresql_replicas import LIMIT_S, Replicas, ask, at, change, execute, lines_of, three_replicas
+from real_nodes.postgresql_replicas import TIMEOUT_S, Replicas, ask, at, change, execute, lines_of, three_replicas
 from servers.postgresql_programs import programs_of
 
 from quorate.model.resources.database_jobs import RestoreTarget
@@ -119,7 +119,7 @@ async def test_backup_in_a_new_repository_is_restored_with_and_without_its_histo
 async def test_scheduled_verification_passes_and_a_damaged_page_or_backup_fails(replicas: Replicas) -> None:
     repository, first = use_repository(replicas, verify_schedule="@yearly"), replicas[1]
     await begin(replicas)
-    async with asyncio.timeout(2 * LIMIT_S):
+    async with asyncio.timeout(2 * TIMEOUT_S):
         while "is verified" not in lines_of(first):
             await first.followers()
             await asyncio.sleep(0.2)

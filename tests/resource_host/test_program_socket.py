@@ -150,12 +150,12 @@ while :; do wait; sleep 0.05; done'"""
 def test_program_finishes_its_work_before_the_stop_signal(host: HostUnderTest, *, says_so: bool) -> None:
     service = host.connect()
     command = FINISHES % ("to_cluster -X PUT http://cluster/v1/finished" if says_so else "true")
-    limit_ms = 60_000 if says_so else 200
+    timeout_ms = 60_000 if says_so else 200
     properties: dict[str, PropertyValue] = {
         "command_line": command,
         "user": "root",
         "wait_for_ready": True,
-        "finish_limit_ms": limit_ms,
+        "finish_limit_ms": timeout_ms,
     }
     bring_online(service, Open("r", "generic_application", "web", properties))
     # Nobody knows when the program asks for the notice, so the test asks, too. One request is enough for the delay.

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 from in_soak import variant
 from real_nodes.redis_replicas import (
-    LIMIT_S,
     SECRETS,
+    TIMEOUT_S,
     administer,
     ask,
     at,
@@ -168,7 +168,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
     await first.offline()
     await promote(first, 1)
     await ask(1, "SET", "word", "arrived")
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while await ask(2, "GET", "word") != "arrived":
             await second.position()
     assert await administer(second, "CONFIG", "GET", "maxmemory") == f"maxmemory\n{1 << 30}"
@@ -176,7 +176,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
     # A standby that has ended follows its primary again.
     await administer(second, "SHUTDOWN")
     await ask(1, "SET", "word", "later")
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while await ask(2, "GET", "word") != "later":
             await second.position()
 
@@ -237,7 +237,7 @@ async def test_replicas_fail_over_after_their_state_was_removed_or_replaced(
     assert await administer(first, *command) in {"OK", "quorate"}
     for node, replica in ((3, third), (2, second)):
         await ask(1, "SET", "last", f"n{node}")
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while await ask(node, "GET", "last") != f"n{node}":
                 pass
         await replica.seal()
@@ -284,7 +284,7 @@ async def test_failover_works_despite_settings_and_commands_of_users(replicas: t
     for command in (("REPLICAOF", "NO", "ONE"), ("CONFIG", "SET", "appendonly", "no")):
         assert await administer(second, *command) == "OK"
         await order_of(second)
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while "master_link_status:up" not in (info := await ask(2, "INFO")) or await ask(1, "SET", "a", "1") != "OK":
             await second.position()
     assert "aof_enabled:1" in info
@@ -326,6 +326,6 @@ async def test_replica_that_cannot_reach_its_primary_is_stalled(
     assert not second.details().stall
     await first.terminate()
     monkeypatch.setattr("quorate.resources.redis.resource.CONNECT_S", 0.3)
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while "cannot reach the primary on n1 (127.0.0.1, port" not in second.details().stall:
             await second.position()

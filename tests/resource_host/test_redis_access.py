@@ -15,10 +15,10 @@ from in_soak import variant
 from promises import check_nothing_lost
 from real_nodes.redis_replicas import (
     KEY,
-    LIMIT_S,
     NAME,
     PORT,
     SECRETS,
+    TIMEOUT_S,
     administer,
     ask,
     at,
@@ -100,7 +100,7 @@ def listener(heard: bytearray, port: int) -> Handler:
 
 async def until(condition: Callable[[], Awaitable[bool]], *asked: Redis) -> None:
     """Wait for a condition. Meanwhile, ask the replicas for their positions, as their hosts do."""
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while True:
             for replica in asked:
                 await replica.position()
@@ -148,7 +148,7 @@ async def test_listener_and_impostor_get_neither_data_nor_a_password(
     handshakes = asyncio.Semaphore(0)
     tls.sni_callback = lambda *_: handshakes.release()
     heard.clear()
-    async with stranger(impostor(heard), PORT), stranger(impostor(heard), TLS_PORT, tls), asyncio.timeout(LIMIT_S):
+    async with stranger(impostor(heard), PORT), stranger(impostor(heard), TLS_PORT, tls), asyncio.timeout(TIMEOUT_S):
         await second.stand_by(STRANGER)
         for _ in range(2):  # Redis tries again only after the first attempt has failed
             await handshakes.acquire()

@@ -25,9 +25,9 @@ MIDNIGHT_S = datetime(2026, 12, 20, tzinfo=UTC).timestamp()
 AT_TWO_S = MIDNIGHT_S + 2 * HOUR_S
 
 
-def following(known: JobRuns, now_s: float, *, repeats: bool = False, late_limit_s: float = HOUR_S) -> NextRun | None:
+def following(known: JobRuns, now_s: float, *, repeats: bool = False, late_timeout_s: float = HOUR_S) -> NextRun | None:
     """Return the next run of a job that runs at 02:00 UTC each day."""
-    found = next_run("0 2 * * *", UTC, known, now_s, repeats=repeats, late_limit_s=late_limit_s)
+    found = next_run("0 2 * * *", UTC, known, now_s, repeats=repeats, max_late_s=late_timeout_s)
     return found and replace(found, local_time="")
 
 
@@ -192,7 +192,7 @@ def runs_of(schedule: str, readings: Iterable[tuple[str, float]]) -> list[str]:
     known, found = JobRuns(since_s=0.0), list[str]()
     for name, now_s in readings:
         zone = ZoneInfo(name)
-        due = next_run(schedule, zone, known, now_s, repeats=False, late_limit_s=HOUR_S)
+        due = next_run(schedule, zone, known, now_s, repeats=False, max_late_s=HOUR_S)
         assert due is not None
         if due.begin_s <= now_s:
             local = datetime.fromtimestamp(due.due_s, zone)
@@ -256,7 +256,7 @@ async def test_job_says_if_it_cannot_run_because_its_record_is_later_than_the_cl
 
 @pytest.mark.parametrize(("schedule", "due_s"), [("@hourly", HOUR_S), ("@daily", DAY_S), ("@weekly", 3 * DAY_S)])
 def test_schedule_may_be_a_word_of_cron(schedule: str, due_s: float) -> None:
-    found = next_run(schedule, UTC, JobRuns(since_s=60.0), 60.0, repeats=False, late_limit_s=0)
+    found = next_run(schedule, UTC, JobRuns(since_s=60.0), 60.0, repeats=False, max_late_s=0)
     assert found is not None
     assert found.due_s == due_s
 

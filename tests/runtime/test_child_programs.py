@@ -32,7 +32,7 @@ class LifeLine:
 
     def program(self, script: str, *, leaves_children: bool = False) -> ChildProgram:
         words = ("bash", "-c", script.replace("STARTED", f"echo >&{self.writing}"))
-        return ChildProgram(words, limit_s=LONG_S, descriptors=(self.writing,), leaves_children=leaves_children)
+        return ChildProgram(words, timeout_s=LONG_S, descriptors=(self.writing,), leaves_children=leaves_children)
 
     async def started(self) -> None:
         assert await in_thread(os.read, self._reading, 1) == b"\n"
@@ -52,35 +52,35 @@ def line() -> Iterator[LifeLine]:
 
 async def test_program_gets_large_input_and_returns_status_output_and_errors(run: Run) -> None:
     before = len(os.listdir("/proc/self/fd"))  # noqa: PTH208
-    ended = await run(ChildProgram(("sh", "-c", "cat; echo bad >&2; exit 3"), limit_s=LONG_S, input=b"x" * 300_000))
+    ended = await run(ChildProgram(("sh", "-c", "cat; echo bad >&2; exit 3"), timeout_s=LONG_S, input=b"x" * 300_000))
     assert ended == Ended(3, b"x" * 300_000, b"bad\n", "exited with status 3")
     assert len(os.listdir("/proc/self/fd")) <= before  # noqa: PTH208
 
 
 async def test_program_need_not_read_its_input(run: Run) -> None:
-    assert (await run(ChildProgram(("true",), limit_s=LONG_S, input=b"x" * 300_000))).status == 0
+    assert (await run(ChildProgram(("true",), timeout_s=LONG_S, input=b"x" * 300_000))).status == 0
 
 
 async def test_missing_program_raises_the_error_of_the_system(run: Run) -> None:
     with pytest.raises(FileNotFoundError):
-        await run(ChildProgram(("/no/such/program",), limit_s=LONG_S))
+        await run(ChildProgram(("/no/such/program",), timeout_s=LONG_S))
 
 
 @pytest.mark.parametrize("script", ["sleep 600", "exec >&- 2>&-; sleep 600", "while echo; do sleep 0.01; done"])
 async def test_program_is_killed_at_its_time_limit(run: Run, script: str) -> None:
-    ended = await run(ChildProgram(("sh", "-c", script), limit_s=0.1))
+    ended = await run(ChildProgram(("sh", "-c", script), timeout_s=0.1))
     assert (ended.status, ended.words) == (None, "did not exit within 0.1 s")
 
 
 @pytest.mark.parametrize("script", ["yes", "yes >&2"])
 async def test_program_is_killed_when_it_prints_too_much(run: Run, script: str) -> None:
-    ended = await run(ChildProgram(("sh", "-c", script), limit_s=LONG_S, most_bytes=1000))
+    ended = await run(ChildProgram(("sh", "-c", script), timeout_s=LONG_S, most_bytes=1000))
     assert (ended.status, ended.words) == (None, "printed more than 1000 bytes")
     assert len(ended.output + ended.errors) < 100_000
 
 
 async def test_talkative_program_can_run_on_while_only_the_end_of_its_output_is_kept(run: Run) -> None:
-    ended = await run(ChildProgram(("seq", "100000"), limit_s=LONG_S, most_bytes=7, keeps_end=True))
+    ended = await run(ChildProgram(("seq", "100000"), timeout_s=LONG_S, most_bytes=7, keeps_end=True))
     assert (ended.status, ended.output) == (0, b"100000\n")
 
 
@@ -110,8 +110,8 @@ async def test_program_and_its_children_are_killed_when_the_caller_leaves(run: R
 async def test_program_that_cannot_die_is_not_waited_for(tmp_path: Path) -> None:
     """A process that writes to a frozen file system waits in the kernel, as it does for a disk that hangs."""
 
-    async def shell(script: str, limit_s: float = LONG_S) -> Ended:
-        return await ChildProgram(("sh", "-ec", script), limit_s=limit_s, directory=str(tmp_path)).run()
+    async def shell(script: str, timeout_s: float = LONG_S) -> Ended:
+        return await ChildProgram(("sh", "-ec", script), timeout_s=timeout_s, directory=str(tmp_path)).run()
 
     made = await shell("truncate -s 4M disk; mkfs.ext4 -q disk; mkdir at; mount -o loop disk at; fsfreeze -f at")
     try:

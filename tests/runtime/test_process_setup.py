@@ -30,7 +30,7 @@ PROXY = Proxy("http://proxy.invalid:3128", "Example.org, 10.0.0.0/8")
 def test_variables_of_the_site_reach_only_the_object_store(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("https_proxy", "AWS_ACCESS_KEY_ID", "ETCD_UNSAFE_NO_FSYNC", "GOGC", *PROXY.for_quorate()):
         monkeypatch.setenv(name, "unchosen")
-    assert b"unchosen" not in ChildProgram(("env",), limit_s=60).run_blocking().output
+    assert b"unchosen" not in ChildProgram(("env",), timeout_s=60).run_blocking().output
     for made in (process_setup.etcd_environment, process_setup.quorate_environment, process_setup.resource_environment):
         assert "unchosen" not in made().values()
     for proxy, passed in ((Proxy(), {"AWS_ACCESS_KEY_ID", "https_proxy"}), (PROXY, {"AWS_ACCESS_KEY_ID"})):
@@ -45,12 +45,12 @@ def test_program_leaves_the_cgroup_of_the_service_unless_it_is_urgent(
     monkeypatch.setenv(process_setup.TOOLS_CGROUP, str(tmp_path))
     (procs := tmp_path / "cgroup.procs").touch()
     for is_urgent, written in ((True, b""), (False, b"0\n")):
-        assert ChildProgram(("cat", str(procs)), limit_s=60, is_urgent=is_urgent).run_blocking().output == written
+        assert ChildProgram(("cat", str(procs)), timeout_s=60, is_urgent=is_urgent).run_blocking().output == written
     for name, problem in (("no-such-program", FileNotFoundError), (str(procs), PermissionError)):
         with pytest.raises(problem):
-            ChildProgram((name,), limit_s=60).run_blocking()
+            ChildProgram((name,), timeout_s=60).run_blocking()
     monkeypatch.setenv(process_setup.TOOLS_CGROUP, str(tmp_path / "gone"))
-    assert ChildProgram(("echo", "a  $b"), limit_s=60, errors="in output").run_blocking().output == b"a  $b\n"
+    assert ChildProgram(("echo", "a  $b"), timeout_s=60, errors="in output").run_blocking().output == b"a  $b\n"
 
 
 @pytest.mark.root
@@ -61,7 +61,7 @@ async def test_program_has_its_user_and_only_an_urgent_one_has_priority(*, is_ur
     def run() -> bytes:
         os.setpriority(os.PRIO_PROCESS, 0, process_setup.NICE)  # only for this thread
         return (
-            ChildProgram(("sh", "-c", "id -u; id -G; nice"), limit_s=60, user=nobody, is_urgent=is_urgent)
+            ChildProgram(("sh", "-c", "id -u; id -G; nice"), timeout_s=60, user=nobody, is_urgent=is_urgent)
             .run_blocking()
             .output
         )
@@ -90,7 +90,7 @@ async def test_only_the_fence_agents_of_clouds_get_the_proxy(tmp_path: Path, mon
     for agent in ("fence_aws", "fence_redfish"):
         (tmp_path / agent).write_text("#!/bin/sh\nenv\n")
         (tmp_path / agent).chmod(0o755)
-        answer = await InstalledAgents(str(tmp_path)).call(agent, {}, limit_s=60)
+        answer = await InstalledAgents(str(tmp_path)).call(agent, {}, timeout_s=60)
         assert (PROXY.url in str(answer)) == (agent == "fence_aws")
 
 
@@ -104,7 +104,7 @@ async def test_support_data_lack_the_password_of_the_proxy(tmp_path: Path) -> No
 @pytest.mark.root
 def test_user_cannot_run_a_file_that_only_root_may_run(tmp_path: Path) -> None:
     (program := Path(shutil.copy("/bin/true", tmp_path))).chmod(0o700)
-    assert ChildProgram((str(program),), limit_s=60, user=pwd.getpwnam("nobody")).run_blocking().status == 126
+    assert ChildProgram((str(program),), timeout_s=60, user=pwd.getpwnam("nobody")).run_blocking().status == 126
 
 
 def test_priority_rises_exactly_if_the_check_says_that_it_can() -> None:

@@ -78,7 +78,7 @@ def test_node_that_changes_a_desired_state_violates_a_guarantee() -> None:
 def test_cluster_that_does_not_recover_in_time_is_judged_a_failure() -> None:
     world = settled(replace(CALM, quiet_after_s=5.0))
     world.recovered_at = 0.0
-    world.timeline.now = 5.0 + CALM.recovery_limit_s + 1.0
+    world.timeline.now = 5.0 + CALM.recovery_timeout_s + 1.0
     assert judge(world).startswith("progress")
 
 

@@ -42,15 +42,15 @@ def test_average_node_sends_heartbeats_as_if_it_had_less_than_four_peers(nodes: 
     assert 2 < world.counts[0, "heartbeat"] / nodes / for_one_peer < 4
 
 
-@pytest.mark.parametrize(("request_s", "limit_s", "keeps_leases"), [(0.015, 3.5, True), (0.02, 6.0, False)])
-def test_recovery_does_not_keep_a_slow_database_busy(request_s: float, limit_s: float, keeps_leases: bool) -> None:
+@pytest.mark.parametrize(("request_s", "timeout_s", "keeps_leases"), [(0.015, 3.5, True), (0.02, 6.0, False)])
+def test_recovery_does_not_keep_a_slow_database_busy(request_s: float, timeout_s: float, keeps_leases: bool) -> None:
     """If a request takes 20 ms, the renewals alone keep the database fully busy. So leases can end in that case."""
     world, coordinator = settled(12, 7)
     world.store.cpu.cost_s = request_s
     for node in world.nodes.values():
         node.service.cpu.cost_s = 0.005
 
-    assert takeover_s(world, coordinator) < limit_s
+    assert takeover_s(world, coordinator) < timeout_s
 
     assert not (keeps_leases and world.counts[15, "suspend"])
     assert world.counts[15, "resume"] == world.counts[15, "suspend"]

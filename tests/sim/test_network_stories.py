@@ -39,7 +39,7 @@ def calm(nodes: int, seed: int, timings: Timings = DEFAULT) -> World:
         nothing_ends=True,
     )
     quiet = options.quiet_after_s
-    world = World(replace(options, end_s=quiet + 2 * options.recovery_limit_s, may_end_at_s=quiet + 2.0))
+    world = World(replace(options, end_s=quiet + 2 * options.recovery_timeout_s, may_end_at_s=quiet + 2.0))
     world.run(until=BEGIN_S)
     assert world.whole()
     return world

@@ -40,8 +40,8 @@ from quorate.web.service import Service
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.slow, pytest.mark.needs("chromium")]
 
 CHROMIUM = "/usr/bin/chromium"
-LIMIT_MS = 90_000
-CLOSE_LIMIT_S = 15.0
+TIMEOUT_MS = 90_000
+CLOSE_TIMEOUT_S = 15.0
 PASSWORD = "correct horse battery"
 PAGES = (
     "/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/networks", "/quorum",
@@ -75,7 +75,7 @@ class Window:
 async def close_in_time(closing: Awaitable[None]) -> None:
     """Wait until the browser has closed something. On a busy machine, it sometimes does not say so."""
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(CLOSE_LIMIT_S):
+        async with asyncio.timeout(CLOSE_TIMEOUT_S):
             await closing
 
 
@@ -130,8 +130,8 @@ async def window(address: tuple[NodeInMemory, str], chromium: Browser) -> AsyncI
     world, base = address
     context = await chromium.new_context(base_url=base, viewport=SCREEN, reduced_motion="reduce")
     page, messages = await context.new_page(), list[str]()
-    page.set_default_timeout(LIMIT_MS)
-    expect.set_options(timeout=LIMIT_MS)
+    page.set_default_timeout(TIMEOUT_MS)
+    expect.set_options(timeout=TIMEOUT_MS)
     page.on("console", lambda message: messages.append(f"{message.text} {message.location['url']}"))
     page.on("pageerror", lambda problem: messages.append(str(problem)))
     # One test signs in as a person does. The others need no time for this page.

@@ -72,7 +72,7 @@ from quorate.wire.join_token import BadToken, JoinToken, decode_token, encode_to
 KEY: Final = b"k" * 32
 SESSION: Final = Envelope(session=7, to_session=8, counter=9)
 MAC: Final = bytes(6)
-LIMIT_S: Final = 3.0
+TIMEOUT_S: Final = 3.0
 """Processor time for one input. The slowest input needs a small part of it, but a busy machine counts more."""
 PIECES: Final = (
     b"Infinity", b"-Infinity", b"NaN", b"1e999", b"-1", b"9" * 400, b"null", b"true", b'""', b"{}", b"[]", b"[" * 3000,
@@ -352,7 +352,7 @@ def read(name: str, data: bytes) -> None:
         pass
     except Exception as problem:
         raise AssertionError(f"{name}: {data[:400]!r}") from problem
-    assert time.thread_time() - began_s < LIMIT_S * slowdown(), f"{name}: {len(data)} bytes: {data[:400]!r}"
+    assert time.thread_time() - began_s < TIMEOUT_S * slowdown(), f"{name}: {len(data)} bytes: {data[:400]!r}"
 
 
 @pytest.mark.slow
@@ -380,7 +380,7 @@ def test_suggestion_for_a_wrong_name_is_quick_among_30000_names() -> None:
         unknown_name("group", "customer-database-prodution-04711", names, "name").remedy
         == f"did you mean {names[4711]}?"
     )
-    assert time.thread_time() - began_s < LIMIT_S * slowdown()
+    assert time.thread_time() - began_s < TIMEOUT_S * slowdown()
 
 
 @pytest.mark.parametrize("name", PARSERS)

@@ -32,7 +32,7 @@ from quorate.runtime.tls_socket import without_leak
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
-LIMIT_S: Final = 25.0
+TIMEOUT_S: Final = 25.0
 """Overall timeout for one delivery, in seconds."""
 MOST_CHARACTERS: Final = 300
 """Maximum number of characters of a response or of program output that an error message quotes."""
@@ -46,7 +46,7 @@ class RealAlertSender:
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
         """Deliver an alert. Return the error message, or an empty string on success."""
         try:
-            async with asyncio.timeout(LIMIT_S + 5):
+            async with asyncio.timeout(TIMEOUT_S + 5):
                 match receiver.way:
                     case "mail":
                         return await in_thread(_send_mail, receiver, secrets, message)
@@ -55,7 +55,7 @@ class RealAlertSender:
                     case "command":
                         return await _run_command(receiver, message)
         except TimeoutError:
-            return f"no response within {LIMIT_S:g} s"
+            return f"no response within {TIMEOUT_S:g} s"
         except Exception as problem:  # noqa: BLE001 - one receiver with a wrong value must not silence the others
             return _short(f"the settings of {receiver.name} cannot be used: {problem}", secrets)
 
@@ -78,7 +78,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     lines = (message.what, f"What to do: {message.next_step}" if message.next_step else "", f"Time: {message.at}")
     mail.set_content("\n\n".join((*filter(None, lines), f"Cluster {message.cluster}, alert {message.id}")))
     tls = without_leak(ssl.create_default_context())
-    has_tls, end_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + LIMIT_S
+    has_tls, end_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + TIMEOUT_S
 
     class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]
         def getreply(self) -> object:
@@ -88,7 +88,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
             return super().getreply()
 
     try:
-        with LimitedServer(host, port, timeout=LIMIT_S, **({"context": tls} if has_tls else {})) as server:
+        with LimitedServer(host, port, timeout=TIMEOUT_S, **({"context": tls} if has_tls else {})) as server:
             server.ehlo_or_helo_if_needed()
             if receiver.user and not has_tls:
                 server.starttls(context=tls)
@@ -122,7 +122,7 @@ class _LimitedReader(io.RawIOBase):
                 self._connection.settimeout(left_s)  # for the next command
                 self._left_bytes -= count
                 return count
-        raise TimeoutError(f"no complete response within {LIMIT_S:g} s")
+        raise TimeoutError(f"no complete response within {TIMEOUT_S:g} s")
 
 
 def _server(text: str) -> tuple[str, int]:
@@ -139,12 +139,14 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
     if token := secrets.get("token"):
         headers["authorization"] = f"Bearer {token}"
     url, body = secrets.get("url") or receiver.target, encode(message)
-    request = HttpRequest("POST", url, limit_s=LIMIT_S, most_bytes=MOST_BYTES, cuts=True, headers=headers, body=body)
+    request = HttpRequest(
+        "POST", url, timeout_s=TIMEOUT_S, most_bytes=MOST_BYTES, cuts=True, headers=headers, body=body
+    )
     try:
         async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.of_node().url_for(url))) as http:
             answer = await http.send(request)
     except NoAnswer as problem:
-        return f"no response within {LIMIT_S:g} s" if problem.is_late else _short(str(problem), secrets)
+        return f"no response within {TIMEOUT_S:g} s" if problem.is_late else _short(str(problem), secrets)
     if 200 <= answer.status < 300:
         return ""
     text = complete_lines(answer.content, MOST_BYTES)
@@ -162,14 +164,14 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
     try:
         ended = await ChildProgram(
             (receiver.target,),
-            limit_s=LIMIT_S,
+            timeout_s=TIMEOUT_S,
             most_bytes=MOST_BYTES,
             keeps_end=True,
             input=encode(message),
             environment=fixed_environment(account) | Proxy.of_node().for_programs(),
             directory="/",
             user=account,
-            linger_s=LIMIT_S,  # a script can leave the sending to a program in the background
+            linger_s=TIMEOUT_S,  # a script can leave the sending to a program in the background
         ).run()
     except OSError as problem:
         return f"{receiver.target} cannot be run: {problem.strerror}"

@@ -8,9 +8,9 @@ from quorate.adapters.file_systems import drop_cache
 from quorate.runtime.child_programs import ChildProgram
 
 BLKID: Final = "/sbin/blkid"
-LIMIT_S: Final = 10.0
+TIMEOUT_S: Final = 10.0
 """Seconds that a caller should wait for the disk."""
-PROGRAM_LIMIT_S: Final = 60.0
+PROGRAM_TIMEOUT_S: Final = 60.0
 
 
 def read_tag(device: str, tag: str) -> str:
@@ -21,7 +21,7 @@ def read_tag(device: str, tag: str) -> str:
     drop_cache(device)
     words = (BLKID, "--probe", "--match-tag", tag, "--output", "value", device)
     # Keep the thread busy while blkid is stuck in the kernel. Otherwise each call would add another process.
-    ended = ChildProgram(words, limit_s=PROGRAM_LIMIT_S, must_die=True).run_blocking()
+    ended = ChildProgram(words, timeout_s=PROGRAM_TIMEOUT_S, must_die=True).run_blocking()
     if ended.status is None or (ended.status and ended.errors):
         raise OSError(ended.errors.decode(errors="replace").strip() or f"blkid {ended.words}")
     return ended.output.decode(errors="replace").strip()

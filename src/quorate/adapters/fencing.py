@@ -43,8 +43,8 @@ class InstalledAgents:
         """Return True if a fence agent with this name is installed."""
         return is_agent(agent) and os.access(self._directory / agent, os.X_OK)
 
-    async def call(self, agent: str, inputs: Mapping[str, str], limit_s: float) -> AgentAnswer:
-        """Run a fence agent and return its result. It is killed after `limit_s`, or on cancellation."""
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentAnswer:
+        """Run a fence agent and return its result. It is killed after `timeout_s`, or on cancellation."""
         if not is_agent(agent):  # the name comes from the store, and this process is root
             return AgentAnswer(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
         program = self._directory / agent
@@ -54,7 +54,7 @@ class InstalledAgents:
         try:
             ended = await ChildProgram(
                 (str(program),),
-                limit_s=limit_s,
+                timeout_s=timeout_s,
                 most_bytes=MAX_OUTPUT_BYTES,
                 keeps_end=True,
                 input=lines.encode(),
@@ -62,7 +62,7 @@ class InstalledAgents:
                 environment=fixed_environment() | (Proxy.of_node().for_programs() if agent in CLOUD_AGENTS else {}),
                 is_urgent=True,
                 directory="/",
-                linger_s=limit_s,  # a child of the agent may still be powering off the node
+                linger_s=timeout_s,  # a child of the agent may still be powering off the node
             ).run()
         except OSError as problem:
             return AgentAnswer(None, f"{program} cannot be run: {problem.strerror}")

@@ -43,7 +43,7 @@ from quorate.files.unmounting import unmount_all, with_inner_mounts
 CAN_BE_SHUT_DOWN: Final = frozenset({"ext4", "xfs"})
 ENDED: Final = Path("/run/quorate/ended-file-systems")
 """Directory of marker files for the file systems that were shut down since their last mount."""
-IDLE_LIMIT_S: Final = 5.0
+IDLE_TIMEOUT_S: Final = 5.0
 """Seconds to wait for in-flight writes to reach the device after a shutdown."""
 PROGRAMS_END_S: Final = 0.01
 """Seconds that killed programs get to exit before their file system is shut down."""
@@ -223,7 +223,7 @@ def wait_until_idle(device: str, number: int) -> None:
         finally:
             os.close(opened)
     in_flight = description / "inflight"
-    deadline_s = time.monotonic() + IDLE_LIMIT_S
+    deadline_s = time.monotonic() + IDLE_TIMEOUT_S
     while in_flight.exists() and in_flight.read_text().split() != ["0", "0"]:
         if time.monotonic() >= deadline_s:
             raise OSError(errno.ETIMEDOUT, f"{device} still writes")

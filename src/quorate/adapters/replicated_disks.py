@@ -22,8 +22,8 @@ from typing import Final
 from quorate.adapters.hidden_holders import processes
 from quorate.files import drbd
 
-PROGRAM_LIMIT_S: Final = 10.0
-IDLE_LIMIT_S: Final = 5.0
+PROGRAM_TIMEOUT_S: Final = 10.0
+IDLE_TIMEOUT_S: Final = 5.0
 """Seconds to wait for in-flight I/O. An abandoned request can still change the disk or memory."""
 CHECK_INTERVAL_S: Final = 0.01
 RETRY_PAUSE_S: Final = 0.1
@@ -85,7 +85,7 @@ def _refusal(*words: str) -> str:
         pid = os.posix_spawn(drbd.SETUP, (drbd.SETUP, *words), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
         with os.fdopen(os.pidfd_open(pid), "rb") as handle, selectors.DefaultSelector() as end:
             end.register(handle, selectors.EVENT_READ)
-            if not end.select(PROGRAM_LIMIT_S):
+            if not end.select(PROGRAM_TIMEOUT_S):
                 signal.pidfd_send_signal(handle.fileno(), signal.SIGKILL)  # noqa: TID251 - an own child
         status = os.waitpid(pid, 0)[1]  # no timeout: a late command could take down the next device
         said.seek(0)
@@ -93,7 +93,7 @@ def _refusal(*words: str) -> str:
 
 
 def _wait_until_idle(minor: int) -> None:
-    deadline_s = time.monotonic() + IDLE_LIMIT_S
+    deadline_s = time.monotonic() + IDLE_TIMEOUT_S
     while (status := drbd.read_status(minor)) and status.local_requests and time.monotonic() < deadline_s:
         time.sleep(CHECK_INTERVAL_S)
 

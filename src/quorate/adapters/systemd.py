@@ -23,8 +23,8 @@ RUNNING: Final = Path("/run/systemd/system")
 KILL_INTERVAL_S: Final = 0.02
 ANSWER_LIMIT_S: Final = 30.0
 """Timeout in seconds for a response from systemd, which is unresponsive while it reloads or re-executes."""
-RELOAD_LIMIT_S: Final = 180.0
-JOB_LIMIT_S: Final = 86_400.0
+RELOAD_TIMEOUT_S: Final = 180.0
+JOB_TIMEOUT_S: Final = 86_400.0
 """Last-resort timeout for a start or stop job. The unit's or resource's timeout normally comes first."""
 RETRY_S: Final = 0.05
 
@@ -143,17 +143,17 @@ def _slice_group(name: str) -> str:
 
 async def start_units(*units: str) -> None:
     """Start units together, and wait until systemd has finished their start. Raises SystemdFailed."""
-    await _systemctl("start", "--", *units, limit_s=JOB_LIMIT_S)
+    await _systemctl("start", "--", *units, timeout_s=JOB_TIMEOUT_S)
 
 
-async def stop_units(*units: str, limit_s: float = JOB_LIMIT_S) -> None:
+async def stop_units(*units: str, timeout_s: float = JOB_TIMEOUT_S) -> None:
     """Stop units one by one, and wait for each. Raises SystemdFailed.
 
     During a system shutdown the stop is already queued for later; the job mode `ignore-dependencies` runs it now. If a
-    unit takes longer than `limit_s`, its stop continues, but the remaining units are not stopped.
+    unit takes longer than `timeout_s`, its stop continues, but the remaining units are not stopped.
     """
     for unit in units:
-        await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit, limit_s=limit_s)
+        await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit, timeout_s=timeout_s)
 
 
 async def forget_failures(*units: str) -> None:
@@ -164,26 +164,26 @@ async def forget_failures(*units: str) -> None:
 
 async def reload() -> None:
     """Run `systemctl daemon-reload`, which can take seconds. Raises SystemdFailed."""
-    await _systemctl("daemon-reload", limit_s=RELOAD_LIMIT_S)
+    await _systemctl("daemon-reload", timeout_s=RELOAD_TIMEOUT_S)
 
 
-async def _systemctl(*words: str, limit_s: float = ANSWER_LIMIT_S) -> str:
+async def _systemctl(*words: str, timeout_s: float = ANSWER_LIMIT_S) -> str:
     """Run systemctl and return its output. Retry up to `ANSWER_LIMIT_S` while systemd is unreachable."""
     for _ in range(round(ANSWER_LIMIT_S / RETRY_S)):
         try:
-            return await _run(words, limit_s)
+            return await _run(words, timeout_s)
         except SystemdFailed as problem:
             if not _NOT_REACHED.search(str(problem)):
                 raise
         await asyncio.sleep(RETRY_S)
-    return await _run(words, limit_s)
+    return await _run(words, timeout_s)
 
 
-async def _run(words: tuple[str, ...], limit_s: float) -> str:
+async def _run(words: tuple[str, ...], timeout_s: float) -> str:
     command = ("systemctl", "--no-pager", "--no-ask-password", *words)
     try:
         ended = await ChildProgram(
-            command, limit_s=limit_s, environment=tool_environment() | {"LC_ALL": "C"}, is_urgent=True
+            command, timeout_s=timeout_s, environment=tool_environment() | {"LC_ALL": "C"}, is_urgent=True
         ).run()
     except OSError as problem:
         raise SystemdFailed(f"systemctl cannot be started: {problem}") from problem

@@ -70,7 +70,7 @@ log = logging.getLogger("quorate.api")
 ASK_LIMIT_S: Final = 2.0
 """Timeout for one node's part of a response, in seconds."""
 
-IF_PREVIEW_LIMIT_S: Final = 15.0
+IF_PREVIEW_TIMEOUT_S: Final = 15.0
 """How long a change may wait for a worker. Clients time out after 20 s and do not expect the change after that."""
 
 MAX_SIMULTANEOUS_JOINS: Final = 4
@@ -246,10 +246,10 @@ async def _demand_preview(route: Route, call: Call[Any], request: Request) -> No
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except PreviewOnly as previewed:
         try:
-            async with asyncio.timeout(IF_PREVIEW_LIMIT_S):
+            async with asyncio.timeout(IF_PREVIEW_TIMEOUT_S):
                 now = (await _preview_answer(call, route, previewed)).preview
         except TimeoutError:
-            raise Refused([error("preview_late", where="if_preview", seconds=f"{IF_PREVIEW_LIMIT_S:g}")]) from None
+            raise Refused([error("preview_late", where="if_preview", seconds=f"{IF_PREVIEW_TIMEOUT_S:g}")]) from None
         if now is not None and now.digest == request.query_params["if_preview"]:
             return
     raise Refused([error("preview_outdated", where="if_preview")])
@@ -269,9 +269,9 @@ def _make_ask(forwarder: Forwarder, caller: Caller) -> AskNode:
     The timeout is short, so that one unreachable node does not delay the whole response.
     """
 
-    async def ask(node: NodeSpec, path: str, body: bytes, limit_s: float = ASK_LIMIT_S) -> bytes | None:
+    async def ask(node: NodeSpec, path: str, body: bytes, timeout_s: float = ASK_LIMIT_S) -> bytes | None:
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 return await forwarder.ask(node, path, caller, body)
         except TimeoutError:
             return None

@@ -43,7 +43,7 @@ MakeCondition = Callable[[ClusterView, ChangeResult], Condition]
 class AskNode(Protocol):
     """Queries another node: GET if the body is empty, otherwise POST."""
 
-    def __call__(self, node: NodeSpec, path: str, body: bytes, /, limit_s: float = ...) -> Awaitable[bytes | None]:
+    def __call__(self, node: NodeSpec, path: str, body: bytes, /, timeout_s: float = ...) -> Awaitable[bytes | None]:
         """Return the response body, or None on timeout. The default timeout is short."""
         ...
 

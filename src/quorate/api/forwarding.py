@@ -24,11 +24,11 @@ from quorate.runtime.overriding import override
 ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"
 WITH_ROLE: Final = "x-quorate-role"
 WITH_CREDENTIAL: Final = "x-quorate-credential"
-CONNECT_LIMIT_S: Final = 2.5
+CONNECT_TIMEOUT_S: Final = 2.5
 """Timeout for the TCP connection, and again for the TLS handshake, in seconds.
 
 No profile allows a longer round trip between two nodes."""
-FORWARD_LIMIT_S: Final = 10.0
+FORWARD_TIMEOUT_S: Final = 10.0
 """Timeout for a whole request, including the response, in seconds."""
 ANSWER_LIMIT_BYTES: Final = 1 << 20
 
@@ -94,8 +94,8 @@ class Forwarder:
                 request = HttpRequest(
                     method,
                     f"https://{host}:{node.api_port}{target}",
-                    limit_s=FORWARD_LIMIT_S,
-                    connect_s=CONNECT_LIMIT_S,
+                    timeout_s=FORWARD_TIMEOUT_S,
+                    connect_s=CONNECT_TIMEOUT_S,
                     most_bytes=ANSWER_LIMIT_BYTES,
                     headers=headers,
                     body=body,

@@ -61,7 +61,7 @@ async def _handle(context: Context, request: RawRequest) -> Value:
         return preview_response(context, request.route, seen.answer, seen.changed_view, has_changes=seen.has_changes)
 
 
-async def _ask_nobody(node: NodeSpec, path: str, body: bytes, /, limit_s: float = 0.0) -> bytes | None:
+async def _ask_nobody(node: NodeSpec, path: str, body: bytes, /, timeout_s: float = 0.0) -> bytes | None:
     raise NotImplementedError
 
 

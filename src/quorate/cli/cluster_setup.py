@@ -16,7 +16,7 @@ from quorate.model.problems import Problem, error
 from quorate.runtime.child_programs import Ended
 from quorate.schema.objects import ClusterStatus
 
-READY_LIMIT_S: Final = 120.0
+READY_TIMEOUT_S: Final = 120.0
 """Seconds in which a node must start, and get its vote."""
 PAUSE_S: Final = 0.5
 START: Final = ("systemctl", "enable", "--now", "quorate")
@@ -41,7 +41,7 @@ class ClusterSetup(LocalValue):
     """Options that every node gets, such as its ports."""
     run: Callable[[str, Sequence[str], bytes], Ended]
     say: Callable[[str], None]
-    limit_s: float = READY_LIMIT_S
+    timeout_s: float = READY_TIMEOUT_S
 
     def carry_out(self) -> ClusterStatus:
         """Create, join and start all nodes. Return the status when they are up. Raises StepFailed."""
@@ -83,7 +83,7 @@ class ClusterSetup(LocalValue):
 
     def _wait(self, what: str, holds: Callable[[ClusterStatus], bool]) -> ClusterStatus:
         machine, words = self.proposal.nodes[0].machine, ("quorate", "status", "--json")
-        end_s = time.monotonic() + self.limit_s
+        end_s = time.monotonic() + self.timeout_s
         self.say(f"waiting for {what}")
         while True:
             ended = self.run(machine, words, b"")
@@ -95,7 +95,7 @@ class ClusterSetup(LocalValue):
             except Damaged:
                 why = _said(ended)
             if time.monotonic() >= end_s:
-                raise self._failure(machine, words, f"waited {self.limit_s:.0f} s for {what}. {why}".strip())
+                raise self._failure(machine, words, f"waited {self.timeout_s:.0f} s for {what}. {why}".strip())
             time.sleep(PAUSE_S)
 
     def _failure(self, machine: str, words: Sequence[str], why: str) -> StepFailed:

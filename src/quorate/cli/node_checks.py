@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from quorate.schema.can_run import CanRunRequest
     from quorate.schema.changes import ChangeResponse
 
-NODES_LIMIT_S: Final = 4.0
+NODES_TIMEOUT_S: Final = 4.0
 """Seconds until the resource is created without the answers of the nodes. The cluster waits less long for them."""
 
 
@@ -36,7 +36,7 @@ def node_warnings(session: Session, question: CanRunRequest, *, needs_address: b
     from quorate.schema.can_run import CanRunAnswer
 
     try:
-        answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
+        answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_TIMEOUT_S)
     except (Refused, NotNow, OutcomeUnknown):
         return ()
     for one in answer.checks if needs_address and not answer.silent else ():

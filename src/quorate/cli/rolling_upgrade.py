@@ -48,7 +48,7 @@ class RollingUpgrade(LocalValue):
     nothing."""
     accepts_outage: bool
     """True if groups may be offline meanwhile."""
-    limit_s: float
+    timeout_s: float
     """The longest wait for each step, in seconds."""
     say: Callable[[str], None]
 
@@ -80,7 +80,7 @@ class RollingUpgrade(LocalValue):
     def _continue(self, name: str) -> None:
         """Let the node continue with the installed version. Raise Refused if it keeps its previous version."""
         self.say(f"{name}: continues with the installed version; its groups run on")
-        self.session.wait_s, began_s = self.limit_s, time.monotonic()
+        self.session.wait_s, began_s = self.timeout_s, time.monotonic()
         changed = self.session.change("POST", "nodes", name, "upgrade")
         if changed.outcome != "done":
             why = "; ".join(problem.what for problem in changed.problems) or "it is still trying"
@@ -99,7 +99,7 @@ class RollingUpgrade(LocalValue):
 
         if not _try(is_ready):
             self.say(
-                f"{name}: waits up to {self.limit_s:g} s, because {'; '.join(why) or 'the cluster does not answer'}"
+                f"{name}: waits up to {self.timeout_s:g} s, because {'; '.join(why) or 'the cluster does not answer'}"
             )
             self._wait(name, "the cluster cannot do without it", is_ready, lambda: "; ".join(why))
 
@@ -140,7 +140,7 @@ class RollingUpgrade(LocalValue):
         """Wait until a condition is met. Raise Refused if that takes too long."""
         began_s = time.monotonic()
         while not _try(condition):
-            if time.monotonic() > began_s + self.limit_s:
+            if time.monotonic() > began_s + self.timeout_s:
                 raise _stopped(name, why() or what, began_s)
             time.sleep(POLL_S)
 

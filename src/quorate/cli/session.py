@@ -46,7 +46,7 @@ class Session:
     timeout_s: float = 0.0
     wait_s: float | None = None
     """The longest wait until a change has taken effect. None means not to wait."""
-    patience_s: float = 0.0
+    retry_for_s: float = 0.0
     """For how many seconds a request is repeated if a node that has answered before does not answer any more."""
     warns_if_outdated: bool = False
     """If true, print a warning if the node cannot reach the cluster database, because the node then shows old
@@ -64,7 +64,7 @@ class Session:
 
             if local_socket(self.endpoint) is not None:
                 wait_for_service(FilePaths.from_environment())
-            self._cluster = Cluster(find_endpoints(self.endpoint), patience_s=self.patience_s, on_outdated=self._warn)
+            self._cluster = Cluster(find_endpoints(self.endpoint), retry_for_s=self.retry_for_s, on_outdated=self._warn)
         return self._cluster
 
     def _warn(self, outdated: Problem) -> None:

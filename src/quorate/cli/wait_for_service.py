@@ -15,14 +15,16 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from quorate.node.config.paths import FilePaths
 
-START_LIMIT_S: Final = 10.0
+START_TIMEOUT_S: Final = 10.0
 ASK_AGAIN_S: Final = 0.05
 
 
 def wait_for_service(file_paths: FilePaths, *, pause: Callable[[float], None] = time.sleep) -> None:
-    """Return when this machine's service answers, when this machine runs no node, or after `START_LIMIT_S`."""
+    """Return when this machine's service answers, when this machine runs no node, or after `START_TIMEOUT_S`."""
     attempts = 0
-    while not _listens(file_paths.service_socket) and attempts * ASK_AGAIN_S < START_LIMIT_S and _node_runs(file_paths):
+    while (
+        not _listens(file_paths.service_socket) and attempts * ASK_AGAIN_S < START_TIMEOUT_S and _node_runs(file_paths)
+    ):
         attempts += 1
         pause(ASK_AGAIN_S)
 
@@ -53,5 +55,5 @@ def _systemd_starts_it() -> bool:
 
     if not Path("/run/systemd/system").exists():
         return False
-    asked = ChildProgram(("systemctl", "is-active", "quorate"), limit_s=START_LIMIT_S).run_blocking()
+    asked = ChildProgram(("systemctl", "is-active", "quorate"), timeout_s=START_TIMEOUT_S).run_blocking()
     return asked.output.strip() in {b"active", b"activating"}

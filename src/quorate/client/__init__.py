@@ -31,16 +31,16 @@ __all__ = [
     "open_cluster",
 ]
 
-PATIENCE_S: Final = 10.0
+RETRY_FOR_S: Final = 10.0
 
 
-def open_cluster(name: str = "", *, patience_s: float = PATIENCE_S) -> Cluster:
+def open_cluster(name: str = "", *, retry_for_s: float = RETRY_FOR_S) -> Cluster:
     """Return a cluster, for `with` or for `async with`. Raise NoConnection if the cluster cannot be found.
 
     `name` is the name of the cluster, the address of any node, or the path of a Unix socket. The name and the address
     need a saved context. Without `name`, the local node is used, or else the only saved context.
 
-    If the connection is lost, requests go to another node. If no node responds, they are retried for `patience_s`
+    If the connection is lost, requests go to another node. If no node responds, they are retried for `retry_for_s`
     seconds.
     """
-    return Cluster(find_cluster(name), patience_s=patience_s)
+    return Cluster(find_cluster(name), retry_for_s=retry_for_s)

@@ -91,17 +91,17 @@ class Cluster:
         self,
         endpoints: Iterable[Endpoint],
         *,
-        patience_s: float = 0.0,
+        retry_for_s: float = 0.0,
         on_outdated: Callable[[Problem], None] | None = None,
     ) -> None:
-        """Prepare the connection, but send nothing yet. `open_cluster` describes `patience_s`.
+        """Prepare the connection, but send nothing yet. `open_cluster` describes `retry_for_s`.
 
         `on_outdated` is called with the reason if a new connection leads to a node whose data are stale.
         """
         self._on_outdated = on_outdated
         self._endpoints = tuple(endpoints)
-        self._patience_s = patience_s
-        self._connection = Connection(self._endpoints, BlockingLink, patience_s, on_outdated)
+        self._retry_for_s = retry_for_s
+        self._connection = Connection(self._endpoints, BlockingLink, retry_for_s, on_outdated)
         self._cluster = AsyncCluster(self._connection)
 
     def __enter__(self) -> Self:
@@ -116,7 +116,7 @@ class Cluster:
     async def __aenter__(self) -> AsyncCluster:
         from quorate.client.async_link import AsyncLink
 
-        self._connection = Connection(self._endpoints, AsyncLink, self._patience_s, self._on_outdated)
+        self._connection = Connection(self._endpoints, AsyncLink, self._retry_for_s, self._on_outdated)
         await self._connection.open()
         return AsyncCluster(self._connection)
 

@@ -30,7 +30,7 @@ V = TypeVar("V", bound=Value)
 ANSWER_LIMIT_S: Final = 20.0
 """The timeout for a response, in seconds. If the caller has the cluster wait for an operation, that time is added."""
 
-FORECAST_LIMIT_S: Final = 180.0
+FORECAST_TIMEOUT_S: Final = 180.0
 """The timeout for a forecast, in seconds. A forecast simulates every loss, which takes half a minute for 64 nodes
 with 10,000 groups."""
 
@@ -46,7 +46,7 @@ current addresses of the nodes, and renews a certificate that expires soon."""
 MAX_REFUSING_NODES: Final = 3
 """The number of nodes that are tried in turn if each of them is temporarily unable to execute the request."""
 
-SILENCE_LIMIT_S: Final = 40.0
+STREAM_READ_TIMEOUT_S: Final = 40.0
 """The read timeout of an event stream, in seconds. A node sends a keepalive comment every 15 s."""
 
 UNKNOWN_EVENT: Final = "none"
@@ -74,7 +74,7 @@ class _Node(MutableState, eq=False):
 class _Attempts(MutableState):
     """The retry state of one request."""
 
-    patience_s: float
+    retry_for_s: float
     """For how many seconds the request is retried after the first failure."""
     end_s: float = 0.0
     failure: CallFailed | None = None
@@ -86,7 +86,7 @@ class _Attempts(MutableState):
     def add(self, failure: CallFailed) -> None:
         """Record a failure. If the outcome of the request was unknown once, later failures do not change that."""
         if self.failure is None:
-            self.end_s = time.monotonic() + self.patience_s
+            self.end_s = time.monotonic() + self.retry_for_s
         if not isinstance(self.failure, OutcomeUnknown):
             self.failure = failure
 
@@ -105,18 +105,18 @@ class Connection:
         self,
         endpoints: Iterable[Endpoint],
         link_type: type[Link],
-        patience_s: float,
+        retry_for_s: float,
         on_outdated: Callable[[Problem], None] | None = None,
     ) -> None:
         """Prepare the connection, but send nothing yet.
 
-        If no node responds, although one has before, requests are retried for `patience_s` seconds. `on_outdated` is
+        If no node responds, although one has before, requests are retried for `retry_for_s` seconds. `on_outdated` is
         called with the reason if a new connection leads to a node whose data are stale.
         """
         self._on_outdated = on_outdated
         self._endpoints = list(endpoints)
         self._link_type = link_type
-        self._patience_s = patience_s
+        self._retry_for_s = retry_for_s
         self._node: _Node | None = None
         self._was_open = False
         self._is_closed = False
@@ -128,7 +128,7 @@ class Connection:
 
     async def open(self) -> _Node:
         """Connect to the first node that responds, if there is no connection yet. Raise NoConnection."""
-        return await self._reach(_Attempts(self._patience_s))
+        return await self._reach(_Attempts(self._retry_for_s))
 
     async def renew(self) -> None:
         """Drop the connection, so that the next request opens a new one."""
@@ -162,8 +162,8 @@ class Connection:
         is false if the request is read-only.
         """
         content = encode(body) if body is not None else None
-        request = Request(method=method, path=path, query=query or {}, content=content, limit_s=limit_s)
-        attempts = _Attempts(self._patience_s if patience_s is None else patience_s)
+        request = Request(method=method, path=path, query=query or {}, content=content, timeout_s=limit_s)
+        attempts = _Attempts(self._retry_for_s if patience_s is None else patience_s)
         while True:
             node = await self._reach(attempts)
             try:
@@ -210,14 +210,16 @@ class Connection:
         sent_id = after = after or UNKNOWN_EVENT
         while not self._is_closed:
             try:
-                node = await self._reach(_Attempts(patience_s=0.0))
+                node = await self._reach(_Attempts(retry_for_s=0.0))
             except NoConnection:
                 if not self._was_open or not reconnects:
                     raise
                 await self._link_type.pause(RECONNECT_PAUSE_S)
                 continue
             headers = {"last-event-id": after}
-            request = Request(method="GET", path="/v1/events", query=query, headers=headers, limit_s=SILENCE_LIMIT_S)
+            request = Request(
+                method="GET", path="/v1/events", query=query, headers=headers, timeout_s=STREAM_READ_TIMEOUT_S
+            )
             try:
                 async with self._using(node), aclosing(node.link.lines(request)) as lines:
                     async for line in lines:
@@ -268,7 +270,7 @@ class Connection:
         """Return a new connection to the first node that responds and is not avoided."""
         skipped, names = {node.endpoint.words for node in avoided}, {node.name for node in avoided}
         endpoints = [endpoint for endpoint in self._endpoints if endpoint.words not in skipped]
-        limit_s = FIRST_ANSWER_LIMIT_S if len(endpoints) > 1 else ANSWER_LIMIT_S
+        timeout_s = FIRST_ANSWER_LIMIT_S if len(endpoints) > 1 else ANSWER_LIMIT_S
         why, cause, unknown = "no other node", None, ""
         for endpoint in endpoints:
             if endpoint.socket is not None and not endpoint.socket.exists():
@@ -276,7 +278,7 @@ class Connection:
                 continue
             link = self._link_type(endpoint)
             try:
-                answer = await link.send(Request(method="GET", path="/v1/me", limit_s=limit_s))
+                answer = await link.send(Request(method="GET", path="/v1/me", timeout_s=timeout_s))
                 me = _who_am_i(answer, endpoint)
                 if me.node not in names:
                     await self._learn(endpoint, me, link)
@@ -299,7 +301,7 @@ class Connection:
 
         async def post(path: str, body: Value) -> bytes:
             try:
-                request = Request(method="POST", path=path, content=encode(body), limit_s=ANSWER_LIMIT_S)
+                request = Request(method="POST", path=path, content=encode(body), timeout_s=ANSWER_LIMIT_S)
                 return (await link.send(request)).content
             except LinkLost as loss:
                 raise OSError(str(loss)) from loss

@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 
 from quorate.client.answers import Answer, decode_answer, raise_problems
 from quorate.client.errors import NoConnection, OutcomeUnknown
-from quorate.client.links import CONNECT_LIMIT_S
+from quorate.client.links import CONNECT_TIMEOUT_S
 from quorate.model.base import Value, encode
 from quorate.model.problems import error
 from quorate.runtime.direct_http import DirectHttpClient
@@ -34,8 +34,8 @@ def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[
     request = HttpRequest(
         "POST",
         url + path,
-        limit_s=2 * CONNECT_LIMIT_S + ANSWER_LIMIT_S,
-        connect_s=CONNECT_LIMIT_S,
+        timeout_s=2 * CONNECT_TIMEOUT_S + ANSWER_LIMIT_S,
+        connect_s=CONNECT_TIMEOUT_S,
         most_bytes=FIRST_ANSWER_BYTES,
         body=encode(body),
         server_name=server_name,

@@ -18,7 +18,7 @@ from typing import Final, TypeVar
 from quorate.certificates import TIME_FORMAT, read_certificate
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.first_request import NODE_CERTIFICATE_NAME, post_once
-from quorate.client.links import CONNECT_LIMIT_S
+from quorate.client.links import CONNECT_TIMEOUT_S
 from quorate.model.base import Value
 from quorate.model.enrolment import ADD_EVICT_DELAY, EnrolmentAnswer, EnrolmentRequest
 from quorate.model.problems import Refused, error
@@ -103,7 +103,7 @@ def _pinned_authority(host: str, port: int, fingerprint: bytes) -> str:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     with (
-        socket.create_connection((host, port), timeout=CONNECT_LIMIT_S) as raw,
+        socket.create_connection((host, port), timeout=CONNECT_TIMEOUT_S) as raw,
         context.wrap_socket(raw) as tls,
     ):
         chain = _server_chain(tls)

@@ -19,8 +19,8 @@ from quorate.model.base import LocalValue
 from quorate.runtime.direct_http import DirectHttpClient
 from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
-CONNECT_LIMIT_S: Final = 3.0
-TRANSFER_LIMIT_S: Final = 600.0
+CONNECT_TIMEOUT_S: Final = 3.0
+TRANSFER_TIMEOUT_S: Final = 600.0
 """The timeout for transferring a response once it has started. A backup can be large, and the network slow."""
 ANSWER_LIMIT_BYTES: Final = 1 << 30
 LINE_LIMIT_BYTES: Final = 16 << 20
@@ -39,23 +39,23 @@ does not know the connection, so its kernel resets it.
 
 
 class Request(LocalValue, kw_only=True):
-    """One HTTP request. `limit_s` is the timeout for the response, or for its next chunk, in seconds."""
+    """One HTTP request. `timeout_s` is the timeout for the response, or for its next chunk, in seconds."""
 
     method: str
     path: str
     query: Mapping[str, str] = {}
     headers: Mapping[str, str] = {}
     content: bytes | None = None
-    limit_s: float
+    timeout_s: float
 
     def to(self, url: str) -> HttpRequest:
         """Build the `HttpRequest` for the node at `url`, with all timeouts and size limits."""
         return HttpRequest(
             self.method,
             url.rstrip("/") + self.path,
-            limit_s=self.limit_s + TRANSFER_LIMIT_S,
-            connect_s=CONNECT_LIMIT_S,
-            silence_s=self.limit_s,
+            timeout_s=self.timeout_s + TRANSFER_TIMEOUT_S,
+            connect_s=CONNECT_TIMEOUT_S,
+            silence_s=self.timeout_s,
             most_bytes=ANSWER_LIMIT_BYTES,
             query=self.query,
             headers=self.headers,

@@ -29,9 +29,9 @@ from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.shown_text import counted, seconds
 
-LIMIT_S: Final = 240.0
+DRILL_TIMEOUT_S: Final = 240.0
 """A drill has failed if the cluster has not recovered after this many seconds."""
-CRASH_LIMIT_S: Final = 30.0
+CRASH_TIMEOUT_S: Final = 30.0
 """Seconds within which a resource fails after its processes were killed, if it has any."""
 DAY_S: Final = 86_400.0
 
@@ -148,9 +148,9 @@ def ending_of(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption
     idle, has_happened = groups_that_do_not_work(view, wall_s), _has_happened(view, drill, ended)
     if has_happened and not idle:
         return Ending("succeeded")
-    if drill.kind == "crash" and not idle and wall_s - drill.began_s >= CRASH_LIMIT_S:
+    if drill.kind == "crash" and not idle and wall_s - drill.began_s >= CRASH_TIMEOUT_S:
         return Ending("failed", "the resource has not failed; perhaps it has no process of its own")
-    if -CLOCK_DIFFERENCE_S <= wall_s - drill.began_s < LIMIT_S:
+    if -CLOCK_DIFFERENCE_S <= wall_s - drill.began_s < DRILL_TIMEOUT_S:
         return None
     if idle:
         return Ending("failed", f"these groups did not work again in time: {', '.join(idle)}")

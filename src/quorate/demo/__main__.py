@@ -43,23 +43,27 @@ class ThreeNodes(WebServerDemo):
         """Fail nodes and programs one after another, and measure the effect of each failure."""
         scenario, lab = self.scenario, self.scenario.lab
         first = scenario.owner().name
-        self.step(f"{first}, the owner of the group, loses power", lambda: lab.power_off(first), limit_ms=self.bound_ms)
+        self.step(
+            f"{first}, the owner of the group, loses power", lambda: lab.power_off(first), max_outage_ms=self.bound_ms
+        )
         self.step(
             f"{first} starts again, and the group returns to it",
             lambda: self.power_on_and_wait(first),
-            limit_ms=2 * SLACK_MS,  # the node is still starting, and uses the CPUs
+            max_outage_ms=2 * SLACK_MS,  # the node is still starting, and uses the CPUs
         )
         self.step(
-            "the group is moved to node3", lambda: self.cli("group", "move", GROUP, "--to", "node3"), limit_ms=SLACK_MS
+            "the group is moved to node3",
+            lambda: self.cli("group", "move", GROUP, "--to", "node3"),
+            max_outage_ms=SLACK_MS,
         )
-        self.step("node3 is drained", lambda: self.cli("node", "drain", "node3"), limit_ms=SLACK_MS)
+        self.step("node3 is drained", lambda: self.cli("node", "drain", "node3"), max_outage_ms=SLACK_MS)
         self.cli("node", "resume", "node3")
         owner = scenario.owner()
-        self.step(f"the web server on {owner.name} crashes", self._crash, limit_ms=SLACK_MS)
+        self.step(f"the web server on {owner.name} crashes", self._crash, max_outage_ms=SLACK_MS)
         self.step(
             f"the daemon of {owner.name} is killed",
             lambda: lab.kill(owner.name, ["service"]),
-            limit_ms=0.0,
+            max_outage_ms=0.0,
             changes=False,
         )
         if lab.plan.namespaces:
@@ -67,14 +71,14 @@ class ThreeNodes(WebServerDemo):
             self.step(
                 f"the switch is off for {SILENCE_S:g} s",
                 self._restart_switch,
-                limit_ms=1000 * SILENCE_S + 2 * SLACK_MS,
+                max_outage_ms=1000 * SILENCE_S + 2 * SLACK_MS,
                 changes=False,
             )
             self.check("the web server has kept its process", held=server in group_processes(lab, owner))
         self.step(
             f"sentinel, daemon and resource host of {owner.name} are killed together",
             lambda: lab.kill(owner.name, ["sentinel", "service", "host"]),
-            limit_ms=self.bound_ms,
+            max_outage_ms=self.bound_ms,
         )
         self.check(f"no process of the group is left on {owner.name}", held=not group_processes(lab, owner))
 

@@ -90,7 +90,7 @@ class WebServerDemo(Demo):
     preferred = "node2"
     """The preferred owner of the demo's group."""
 
-    def step(self, title: str, act: Callable[[], float | None], *, limit_ms: float, changes: bool = True) -> None:
+    def step(self, title: str, act: Callable[[], float | None], *, max_outage_ms: float, changes: bool = True) -> None:
         """Run one step of the demo. Print the duration of each phase, and the downtime."""
         say("")
         self.say(title)
@@ -113,7 +113,7 @@ class WebServerDemo(Demo):
             f"            service interrupted for {result.outage_ms:.0f} ms"
             f" ({result.node_before or 'no node'} → {result.node_after or 'no node'})"
         )
-        self.check(f"interruption of at most {limit_ms:.0f} ms", held=result.outage_ms <= limit_ms)
+        self.check(f"interruption of at most {max_outage_ms:.0f} ms", held=result.outage_ms <= max_outage_ms)
         self.check("the service responds again", held=bool(result.node_after))
 
     def _explanation(self) -> list[str]:

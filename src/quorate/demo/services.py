@@ -38,7 +38,7 @@ from quorate.runtime.shell_scripts import read_script
 SOURCE: Final = Path(__file__).resolve().parents[3]
 TUTORIAL: Final = "docs/howto/write-a-resource-type.md"
 DATA: Final = f"{SHARED_POINT}/database"
-COMMAND_LIMIT_S: Final = 120.0
+COMMAND_TIMEOUT_S: Final = 120.0
 ALL_ANSWER_LIMIT_S: Final = 60.0
 
 PREPARE: Final = read_script(__file__, "prepare-machine", SHARED_POINT=SHARED_POINT, AGENT=AGENT)
@@ -218,7 +218,7 @@ class Services(Demo):
 
     # ---------------------------------------------------------------- steps
 
-    def _step(self, title: str, act: Callable[[], float], services: tuple[Service, ...], limit_ms: float) -> None:
+    def _step(self, title: str, act: Callable[[], float], services: tuple[Service, ...], max_outage_ms: float) -> None:
         """Inject a failure, wait until all services respond again, and print the downtime of each."""
         say("")
         self.say(title)
@@ -233,7 +233,7 @@ class Services(Demo):
         for service in services:
             probes = outages.between(self._probes(service), began_s * 1000 - 200, boot_time_s() * 1000)
             length_ms = outages.longest_ms(probes, service.threshold_ms)
-            limit = limit_ms + service.start_ms
+            limit = max_outage_ms + service.start_ms
             moved = f"{before[service.group]} → {after[service.group]}"
             what = f"{service.what}: interrupted for {length_ms:.0f} ms, at most {limit:.0f} ms ({moved})"
             self.check(what, held=length_ms <= limit)
@@ -248,14 +248,16 @@ class Services(Demo):
         lab = self.scenario.lab
         began_s = boot_time_s()
         self._shell(machine, "systemctl poweroff")
-        self.scenario.until("the machine is off", lambda: not lab.backend.is_on(lab.machine(machine)), COMMAND_LIMIT_S)
+        self.scenario.until(
+            "the machine is off", lambda: not lab.backend.is_on(lab.machine(machine)), COMMAND_TIMEOUT_S
+        )
         self.disks.detach(machine)
         return began_s
 
     def _power_on(self, machine: str) -> None:
         self.scenario.lab.power_on(machine)
         self.disks.attach(machine)
-        self.scenario.until("all nodes vote", lambda: self.scenario.all_vote(self.nodes), COMMAND_LIMIT_S)
+        self.scenario.until("all nodes vote", lambda: self.scenario.all_vote(self.nodes), COMMAND_TIMEOUT_S)
         self.say("all nodes are up again")
 
     def _check_at_the_end(self) -> None:
@@ -300,7 +302,7 @@ class Services(Demo):
         """Run a shell command on a machine, and return its output. Raise LabError if the command fails."""
         lab = self.scenario.lab
         words = ("bash", "-ec", command)
-        done = backends.run(lab.backend, lab.machine(machine), words, limit_s=COMMAND_LIMIT_S, capture=True)
+        done = backends.run(lab.backend, lab.machine(machine), words, timeout_s=COMMAND_TIMEOUT_S, capture=True)
         if done.returncode:
             first = command.strip().splitlines()[0]
             raise LabError("lab_program_failed", command=f"{first} on {machine}", problem=backends.error_text(done))

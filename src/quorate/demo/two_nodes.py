@@ -36,13 +36,13 @@ class TwoNodes(WebServerDemo):
         self.step(
             f"{owner}, the owner of the group and of the quorum storage, loses power",
             lambda: lab.power_off(owner),
-            limit_ms=self.bound_ms + CLAIM_MS,
+            max_outage_ms=self.bound_ms + CLAIM_MS,
         )
         self.check(f"{other} now controls the quorum storage", held=self.holder() == other)
         self.step(
             f"{owner} starts again, and the group returns to it",
             lambda: self.power_on_and_wait(owner),
-            limit_ms=SLACK_MS,
+            max_outage_ms=SLACK_MS,
         )
         self.wait_until_all_vote()
         self.start_stale_node(owner, other)
@@ -52,11 +52,13 @@ class TwoNodes(WebServerDemo):
         self.step(
             "both nodes lose the quorum storage, and get it back",
             self.interrupt_storage,
-            limit_ms=0.0,
+            max_outage_ms=0.0,
             changes=False,
         )
         self.wait_until_all_vote()
-        self.step("one of the two networks fails", lambda: lab.cut(1, 2, networks=["a"]), limit_ms=0.0, changes=False)
+        self.step(
+            "one of the two networks fails", lambda: lab.cut(1, 2, networks=["a"]), max_outage_ms=0.0, changes=False
+        )
         lab.heal()
         names = {m.name for m in lab.plan.node_machines}
         self.check("both nodes stay up", held=self.up() == names)
@@ -91,7 +93,7 @@ class TwoNodes(WebServerDemo):
             return began_s
 
         title = f"{owner} loses power too; {other} has older data, and starts alone"
-        self.step(title, start, limit_ms=COLD_MS)
+        self.step(title, start, max_outage_ms=COLD_MS)
         groups = str(self.scenario.ask("group", "list"))
         self.check(
             f"the group that was created while {other} was off still exists", held="written-while-away" in groups

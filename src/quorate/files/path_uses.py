@@ -30,7 +30,7 @@ CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES
 others."""
 REFUSED: Final = CHECKED_BEFORE_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
 """Uses for which a failed check means that the path is rejected, or that root could run a user's code."""
-CHANGE_LIMIT_S: Final = 2.0
+CHANGE_TIMEOUT_S: Final = 2.0
 """Seconds that a configuration change waits for a disk."""
 REMEDY: Final = "let only root change it, or use another path"
 

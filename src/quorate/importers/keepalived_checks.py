@@ -96,13 +96,13 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
         user = own_user.take()
         own_user.accept()
     interval_ms = _accepted(source.last("interval"), milliseconds, *RANGES["interval_ms"]) or 1000
-    limit_ms = _accepted(source.last("timeout"), milliseconds, *RANGES["timeout_ms"]) or interval_ms
+    timeout_ms = _accepted(source.last("timeout"), milliseconds, *RANGES["timeout_ms"]) or interval_ms
     rise = _accepted(source.last("rise"), whole_number, *RANGES["failures"]) or 1
     return CheckSettings(
         targets=(COMMAND_PREFIX + shlex.join(words if words[0].startswith("/") else ["/usr/bin/env", *words]),),
         user=user,
         interval_ms=interval_ms,
-        timeout_ms=min(limit_ms, RANGES["timeout_ms"][1]),
+        timeout_ms=min(timeout_ms, RANGES["timeout_ms"][1]),
         failures=_accepted(source.last("fall"), whole_number, *RANGES["failures"]) or 1,
         recovery_ms=min(rise * interval_ms, RANGES["recovery_ms"][1]),
     )

@@ -129,14 +129,14 @@ def add_operations(made: NewResource, primitive: Primitive, default_limit: Pair 
         operation.accept()
         _add_options(made, operation, action)
         text = operation.take("timeout")
-        if limit_ms := milliseconds(text):
-            limits[action] = max(limits.get(action, (0, operation)), (limit_ms, operation), key=lambda one: one[0])
+        if timeout_ms := milliseconds(text):
+            limits[action] = max(limits.get(action, (0, operation)), (timeout_ms, operation), key=lambda one: one[0])
         elif text:
             report.differs(operation, warning("import_setting", setting=f"timeout={text}", name=operation.title))
     if "monitor" in limits and not made.has_agent:
         report.differs(limits["monitor"][1], warning("import_monitor_limit", name=made.name))
-    if default_limit is not None and (limit_ms := milliseconds(default_limit.value)):
-        limits = dict.fromkeys(("start", "stop", "monitor"), (limit_ms, default_limit.part)) | limits
+    if default_limit is not None and (timeout_ms := milliseconds(default_limit.value)):
+        limits = dict.fromkeys(("start", "stop", "monitor"), (timeout_ms, default_limit.part)) | limits
     _add_limits(made, limits)
 
 
@@ -189,15 +189,15 @@ def _add_options(made: NewResource, operation: Element, action: str) -> None:
 def _add_limits(made: NewResource, limits: dict[str, tuple[int, Part]]) -> None:
     """Set the timeouts. `limits` maps each action to its milliseconds and its source part."""
     if made.has_agent:
-        for action, (limit_ms, part) in limits.items():
-            if made.set_property(part, f"{action}_timeout_ms", limit_ms):
+        for action, (timeout_ms, part) in limits.items():
+            if made.set_property(part, f"{action}_timeout_ms", timeout_ms):
                 made.report.carried(part, f"{action}_timeout_ms of resource {made.name}")
         return
     # The other types do their own health checks, and have one timeout for both start and stop.
     found = [limits[action] for action in ("start", "stop") if action in limits]
     if "stop" in limits and made.draft.type == "virtual_machine":
-        limit_ms, part = limits["stop"]
-        made.set_property(part, "stop_grace_s", limit_ms // 1000)
+        timeout_ms, part = limits["stop"]
+        made.set_property(part, "stop_grace_s", timeout_ms // 1000)
     # Pacemaker's default timeout is 20 s.
     longest_ms = max(limits[action][0] if action in limits else 20_000 for action in ("start", "stop"))
     usual_ms = made.manifest.timeouts.deadlock_timeout_ms if made.manifest is not None else 0

@@ -35,7 +35,7 @@ MODULES: Final = {
 ROLES: Final = (*MODULES, "etcd", "quorum")
 """The roles of a node's processes. Each process can be killed or stopped individually by its role."""
 
-EFFECT_LIMIT_S: Final = 5.0
+SIGNAL_TIMEOUT_S: Final = 5.0
 """Seconds to wait for a signal to take effect. A process that takes longer is blocked in the kernel."""
 
 
@@ -141,7 +141,7 @@ class SharedKernel(abc.ABC):
 
 
 def run(
-    backend: Backend, machine: Machine, words: Sequence[str], *, limit_s: float | None = None, capture: bool = False
+    backend: Backend, machine: Machine, words: Sequence[str], *, timeout_s: float | None = None, capture: bool = False
 ) -> subprocess.CompletedProcess[str]:
     """Run a command on the machine and wait for it. With `capture`, return the output instead of showing it.
 
@@ -149,7 +149,7 @@ def run(
     """
     own = len(commands.PROGRAM)
     if capture and tuple(words[:own]) == commands.PROGRAM:
-        return commands.run(backend.execution_target(machine), words[own:], backend.environment(machine), limit_s)
+        return commands.run(backend.execution_target(machine), words[own:], backend.environment(machine), timeout_s)
     return subprocess.run(
         backend.command(machine, words),
         env=backend.environment(machine),
@@ -157,7 +157,7 @@ def run(
         text=True,
         capture_output=capture,
         stdin=subprocess.DEVNULL if capture else None,
-        timeout=limit_s,
+        timeout=timeout_s,
     )
 
 
@@ -227,7 +227,7 @@ def kill(pids: Iterable[int]) -> None:
     for handle in handles:
         with contextlib.suppress(ProcessLookupError):
             signal.pidfd_send_signal(handle, signal.SIGKILL)
-    deadline_s = time.monotonic() + EFFECT_LIMIT_S
+    deadline_s = time.monotonic() + SIGNAL_TIMEOUT_S
     for handle in handles:
         select.select([handle], [], [], max(0.0, deadline_s - time.monotonic()))
         os.close(handle)
@@ -236,7 +236,7 @@ def kill(pids: Iterable[int]) -> None:
 def stop(pids: Sequence[int]) -> None:
     """Send SIGSTOP to all `pids`, and wait until they are stopped."""
     send(pids, signal.SIGSTOP)
-    deadline_s = time.monotonic() + EFFECT_LIMIT_S
+    deadline_s = time.monotonic() + SIGNAL_TIMEOUT_S
     while any(Path(f"/proc/{pid}").exists() and not is_stopped(pid) for pid in pids):
         if time.monotonic() >= deadline_s:
             return

@@ -44,7 +44,7 @@ from quorate.lab.virtual_machines import VirtualMachines
 from quorate.node.hardening import lock_in_time
 from quorate.runtime.clock import boot_time_s
 
-LOCK_LIMIT_S: Final = 10.0
+LOCK_TIMEOUT_S: Final = 10.0
 OTHERS: Final = "others"
 """In a partition command, the keyword for all machines except the other one named."""
 
@@ -183,7 +183,7 @@ class Lab:
         words = ("mount", "--bind", shared, SHARED_POINT) if available else ("umount", "-l", SHARED_POINT)
         with self.alone():
             began_s = boot_time_s()
-            done = backends.run(self.backend, machine, words, limit_s=10.0, capture=True)
+            done = backends.run(self.backend, machine, words, timeout_s=10.0, capture=True)
         if done.returncode:
             raise LabError(
                 "lab_program_failed", command=f"{' '.join(words)} on {machine.name}", problem=error_text(done)
@@ -366,8 +366,8 @@ def _loopback_machines(directory: Path) -> tuple[Machine, ...]:
 def _locked(directory: Path) -> Iterator[None]:
     descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        if not lock_in_time(descriptor, LOCK_LIMIT_S):
-            raise LabError("lab_busy", folder=directory, limit_s=f"{LOCK_LIMIT_S:.0f}")
+        if not lock_in_time(descriptor, LOCK_TIMEOUT_S):
+            raise LabError("lab_busy", folder=directory, limit_s=f"{LOCK_TIMEOUT_S:.0f}")
         yield
     finally:
         os.close(descriptor)

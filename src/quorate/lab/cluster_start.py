@@ -25,8 +25,8 @@ from quorate.lab.virtual_machines import VirtualMachines
 from quorate.node.config.paths import ROOT_ENVIRONMENT
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-READY_LIMIT_S: Final = 30.0
-COMMAND_LIMIT_S: Final = 60.0
+READY_TIMEOUT_S: Final = 30.0
+COMMAND_TIMEOUT_S: Final = 60.0
 RETRY_PAUSE_S: Final = 0.1
 FEW_NODES: Final = 10
 """Beyond this many nodes, each one joins only when CPU time is free, because a join loads every node."""
@@ -50,8 +50,8 @@ def idle_cores(seconds: float) -> float:
 
 
 def wait_for_idle_cpu() -> None:
-    """Wait until `FREE_CORES` have been idle for a second, or for at most `READY_LIMIT_S`."""
-    for _ in range(int(READY_LIMIT_S)):
+    """Wait until `FREE_CORES` have been idle for a second, or for at most `READY_TIMEOUT_S`."""
+    for _ in range(int(READY_TIMEOUT_S)):
         if idle_cores(1.0) >= FREE_CORES:
             return
 
@@ -93,8 +93,8 @@ class Recipe:
             self.share_record(first)
 
     def wait_until_up(self) -> None:
-        """Wait until the cluster has admitted all its nodes, or for at most `READY_LIMIT_S`."""
-        deadline_s = time.monotonic() + READY_LIMIT_S * self.plan.slow
+        """Wait until the cluster has admitted all its nodes, or for at most `READY_TIMEOUT_S`."""
+        deadline_s = time.monotonic() + READY_TIMEOUT_S * self.plan.slow
         while time.monotonic() < deadline_s:
             listed = json.loads(self.run_with_retries(self.plan.node_machines[0], "node", "list", "--json"))
             if all(node["state"] == "up" for node in listed["nodes"]):
@@ -132,7 +132,7 @@ class Recipe:
 
     def run_with_retries(self, machine: Machine, *words: str) -> str:
         """Retry a command until it succeeds, and return its output. A node does not respond right after its start."""
-        deadline_s = time.monotonic() + READY_LIMIT_S * self.plan.slow
+        deadline_s = time.monotonic() + READY_TIMEOUT_S * self.plan.slow
         while True:
             done = self._run_command(machine, *words)
             if done.returncode == 0:
@@ -154,7 +154,7 @@ class Recipe:
         """
         if self.plan.systemd:
             words = shell_command(_ENABLE_NODE)
-            done = backends.run(self.backend, machine, words, limit_s=self._limit_s, capture=True)
+            done = backends.run(self.backend, machine, words, timeout_s=self._timeout_s, capture=True)
             if done.returncode:
                 raise self._failure(machine, words, done)
             self.say(f"{machine.name} is started")
@@ -167,8 +167,8 @@ class Recipe:
         return self.folder / machine.name / (CONSOLE_LOG if self.plan.hardware else RUN_LOG)
 
     @property
-    def _limit_s(self) -> float:
-        return COMMAND_LIMIT_S * self.plan.slow
+    def _timeout_s(self) -> float:
+        return COMMAND_TIMEOUT_S * self.plan.slow
 
     def _write_settings(self, machine: Machine) -> None:
         """Write the settings that this lab's nodes need.
@@ -182,7 +182,7 @@ class Recipe:
             return
         root = self.backend.environment(machine).get(ROOT_ENVIRONMENT, "")
         words = shell_command(_WRITE_SETTINGS, f"{root}/etc/quorate", "\n".join(lines))
-        done = backends.run(self.backend, machine, words, limit_s=self._limit_s)
+        done = backends.run(self.backend, machine, words, timeout_s=self._timeout_s)
         if done.returncode:
             raise self._failure(machine, ("sh",), done)
 
@@ -204,4 +204,4 @@ class Recipe:
         )
 
     def _run_command(self, machine: Machine, *words: str) -> subprocess.CompletedProcess[str]:
-        return backends.run(self.backend, machine, (*self.program, *words), limit_s=self._limit_s, capture=True)
+        return backends.run(self.backend, machine, (*self.program, *words), timeout_s=self._timeout_s, capture=True)

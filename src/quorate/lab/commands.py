@@ -40,23 +40,23 @@ class Request(Value, frozen=True, kw_only=True):
 
 
 def run(
-    execution_target: ExecutionTarget, words: Sequence[str], environment: Mapping[str, str], limit_s: float | None
+    execution_target: ExecutionTarget, words: Sequence[str], environment: Mapping[str, str], timeout_s: float | None
 ) -> subprocess.CompletedProcess[str]:
     """Run `quorate` with the given arguments on a machine, and wait for it to exit.
 
-    Raise subprocess.TimeoutExpired if it takes longer than `limit_s`.
+    Raise subprocess.TimeoutExpired if it takes longer than `timeout_s`.
     """
     request = Request(execution_target=execution_target, words=tuple(words), environment=dict(environment))
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with here, _file("output") as output, _file("errors") as errors:
         with there:
             socket.send_fds(_loaded(), [encode(request)], [there.fileno(), output.fileno(), errors.fileno()])
-        here.settimeout(limit_s)
+        here.settimeout(timeout_s)
         try:
             status = int(here.recv(16) or -signal.SIGKILL)  # no response: the machine has lost power
         except TimeoutError:
-            assert limit_s is not None
-            raise subprocess.TimeoutExpired(list(words), limit_s, _written(output), _written(errors)) from None
+            assert timeout_s is not None
+            raise subprocess.TimeoutExpired(list(words), timeout_s, _written(output), _written(errors)) from None
         return subprocess.CompletedProcess(words, status, _written(output).decode(), _written(errors).decode())
 
 

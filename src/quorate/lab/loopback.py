@@ -27,7 +27,7 @@ from quorate.runtime.overriding import override
 WEAK_ISOLATION: Final = (
     "Weak isolation: this machine forbids PID namespaces, so a program could outlive its node. Only a lab allows this."
 )
-OFF_LIMIT_S: Final = 10.0
+OFF_TIMEOUT_S: Final = 10.0
 """Timeout for killing all processes of a node. A process that is blocked in the kernel does not exit."""
 _ON: Final = "on"
 
@@ -58,10 +58,10 @@ class Loopback(SharedKernel):
     def power_off(self, machine: Machine) -> None:
         """Kill the node's processes repeatedly until none is left, because one may fork just before it dies.
 
-        Raise LabError if some do not exit within `OFF_LIMIT_S`.
+        Raise LabError if some do not exit within `OFF_TIMEOUT_S`.
         """
         self._mark(machine).unlink(missing_ok=True)
-        deadline_s = time.monotonic() + OFF_LIMIT_S
+        deadline_s = time.monotonic() + OFF_TIMEOUT_S
         while found := self.processes(machine):
             if time.monotonic() >= deadline_s:
                 raise LabError("machine_not_killed", machine=machine.name, processes=", ".join(map(str, found)))

@@ -27,7 +27,7 @@ OPTIONS: Final = (
     "noauto_da_alloc",  # a rename does not flush the file's data, as on XFS
     "noinit_itable",  # a new image is already all zeros
 )
-RELEASE_LIMIT_S: Final = 10.0
+RELEASE_TIMEOUT_S: Final = 10.0
 
 
 def mount(directory: Path) -> None:
@@ -39,7 +39,7 @@ def mount(directory: Path) -> None:
     if not file.exists():
         _make(file)
     # `mount` would reuse the previous device, whose file system is shut down.
-    deadline_s = time.monotonic() + RELEASE_LIMIT_S
+    deadline_s = time.monotonic() + RELEASE_TIMEOUT_S
     while devices := _devices(file):
         if time.monotonic() >= deadline_s:
             raise OSError(f"a program outside the machine still uses its disk {devices[0]}")

@@ -29,7 +29,7 @@ _JOIN: Final = read_script(__file__, "join-cgroup")
 _EVERYTHING: Final = ("--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup")
 _COMMANDS: Final = "commands"
 """The cgroup for commands on a systemd machine, whose own cgroup must contain no processes."""
-BOOT_LIMIT_S: Final = 120.0
+BOOT_TIMEOUT_S: Final = 120.0
 """Timeout for systemd's boot, in seconds. An idle host needs about 3 s."""
 
 
@@ -83,7 +83,7 @@ class Namespaces(SharedKernel):
             self._switch.connect(machine, self._first(machine).pid, self._network_of(machine))
         if systemd:
             os.kill(self._first(machine).pid, first_process.NETWORKS_CONNECTED)
-            if problem := systemd_machine.wait_for_boot(self.command(machine, ()), BOOT_LIMIT_S):
+            if problem := systemd_machine.wait_for_boot(self.command(machine, ()), BOOT_TIMEOUT_S):
                 raise LabError("machine_not_started", machine=machine.name, problem=problem)
 
     def power_off(self, machine: Machine) -> None:

@@ -25,8 +25,8 @@ from quorate.lab.systemd_machine import SOURCE
 PROGRAM: Final = ("qemu-system-x86_64", "-nodefaults", "-display", "none", "--m", "1024")
 USUAL_SLOW: Final = 6
 """With this factor, three emulated nodes with the `wide` profile keep their leases on two cores."""
-PROBE_LIMIT_S: Final = 20.0
-MONITOR_LIMIT_S: Final = 60.0
+PROBE_TIMEOUT_S: Final = 20.0
+MONITOR_TIMEOUT_S: Final = 60.0
 CONSOLE_LOG: Final = "console.log"
 
 _KVM: Final = ("-accel", "kvm", "-cpu", "host")
@@ -127,7 +127,7 @@ def ask(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
     answer: dict[str, Any] = {}
     try:
         with socket.socket(socket.AF_UNIX) as monitor, monitor.makefile() as lines:
-            monitor.settimeout(MONITOR_LIMIT_S)
+            monitor.settimeout(MONITOR_TIMEOUT_S)
             monitor.connect(str(own / "monitor"))
             for request in ({"execute": "qmp_capabilities"}, {"execute": name, "arguments": arguments}):
                 monitor.sendall(json.dumps(request).encode())
@@ -165,7 +165,7 @@ def _kvm_works(image: Path) -> bool:
         if os.access("/dev/kvm", os.W_OK):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 output = subprocess.run(
-                    words, input=b"", capture_output=True, timeout=PROBE_LIMIT_S, check=False
+                    words, input=b"", capture_output=True, timeout=PROBE_TIMEOUT_S, check=False
                 ).stdout
         kept.write_text("yes" if b"the kernel has reached init" in output else "no")
     return kept.read_text() == "yes"

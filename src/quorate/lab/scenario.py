@@ -33,7 +33,7 @@ PORT = 8080
 TARGET = f"{ADDRESS}:{PORT}"
 GROUP = "web"
 CHECK_INTERVAL_S = 0.05
-COMMAND_LIMIT_S = 60.0
+COMMAND_TIMEOUT_S = 60.0
 PROGRAM = commands.PROGRAM
 PYTHON = "/usr/bin/python3" if Path("/usr/bin/python3").exists() else sys.executable
 _SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACHINE_ENVIRONMENT)
@@ -67,7 +67,7 @@ class Scenario:
     def cli(self, machine: str | int, *words: str) -> str:
         """Run a `quorate` command on a machine and return its output. Raise LabError if the command fails."""
         done = backends.run(
-            self.lab.backend, self.lab.machine(machine), (*PROGRAM, *words), limit_s=COMMAND_LIMIT_S, capture=True
+            self.lab.backend, self.lab.machine(machine), (*PROGRAM, *words), timeout_s=COMMAND_TIMEOUT_S, capture=True
         )
         if done.returncode:
             name = self.lab.machine(machine).name
@@ -89,19 +89,19 @@ class Scenario:
                     return answer
         raise LabError("lab_silent", command=" ".join(words), problems="; ".join(problems) or "no node is on")
 
-    def until(self, what: str, holds: Callable[[], bool], limit_s: float = 30.0, *, eager: bool = False) -> None:
-        """Poll until `holds` returns True. Raise LabError after `limit_s` seconds.
+    def until(self, what: str, holds: Callable[[], bool], timeout_s: float = 30.0, *, eager: bool = False) -> None:
+        """Poll until `holds` returns True. Raise LabError after `timeout_s` seconds.
 
         With `eager`, poll more often, for benchmarks.
         """
-        deadline_s = time.monotonic() + limit_s
+        deadline_s = time.monotonic() + timeout_s
         while True:
             began_s = time.monotonic()
             if holds():
                 return
             now_s = time.monotonic()
             if now_s > deadline_s:
-                raise LabError("lab_too_slow", limit_s=f"{limit_s:.0f}", event=what)
+                raise LabError("lab_too_slow", limit_s=f"{timeout_s:.0f}", event=what)
             # Each poll starts a process, so pause in between to avoid slowing down the cluster.
             time.sleep(CHECK_INTERVAL_S if eager else max(CHECK_INTERVAL_S, 2 * (now_s - began_s)))
 
@@ -182,12 +182,12 @@ class Scenario:
         """Return the machine that owns the group, according to the cluster."""
         return self.lab.machine(str(self.ask("group", "show", GROUP)["owner"]))
 
-    def wait_online(self, since_s: float, limit_s: float = 20.0) -> None:
+    def wait_online(self, since_s: float, timeout_s: float = 20.0) -> None:
         """Wait until a node reports that the group came online after `since_s`."""
         self.until(
             "the group is online again",
             lambda: any(e.event == "group online" for e in failover_phases.read(self.lab.directory, since_s)),
-            limit_s,
+            timeout_s,
         )
 
     def answering(self) -> str:

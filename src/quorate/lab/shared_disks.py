@@ -25,7 +25,7 @@ POINT: Final = "/run/disks"
 """The directory in which every machine sees the disks by name."""
 SIZE_BYTES: Final = 512 << 20
 """The size of a disk. The image is sparse."""
-COMMAND_LIMIT_S: Final = 60.0
+COMMAND_TIMEOUT_S: Final = 60.0
 
 _SHOW: Final = read_script(__file__, "show-disk")
 
@@ -59,7 +59,7 @@ class SharedDisks:
             number = file_systems.device_number(device)
             words = shell_command(_SHOW, path(disk), device, str(os.major(number)), str(os.minor(number)))
             done = backends.run(
-                self.lab.backend, self.lab.machine(machine), words, limit_s=COMMAND_LIMIT_S, capture=True
+                self.lab.backend, self.lab.machine(machine), words, timeout_s=COMMAND_TIMEOUT_S, capture=True
             )
             if done.returncode:
                 raise LabError("lab_program_failed", command=f"mknod on {name}", problem=backends.error_text(done))

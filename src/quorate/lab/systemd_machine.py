@@ -74,7 +74,7 @@ def start(root: Path, arguments: tuple[str, ...] = ()) -> NoReturn:
     os.execve(SYSTEMD, (SYSTEMD, "--system", "--log-target=journal", *arguments), environment)
 
 
-def wait_for_boot(command: list[str], limit_s: float) -> str:
+def wait_for_boot(command: list[str], timeout_s: float) -> str:
     """Wait until systemd has started all units. Return "" on success, otherwise the error.
 
     `command` is the argv prefix that runs a command on the machine.
@@ -82,7 +82,7 @@ def wait_for_boot(command: list[str], limit_s: float) -> str:
     # Enter the machine anew for each query. A process that enters while `start` changes the root directory can keep the
     # previous root, and would never find systemd.
     words = (*command, "systemctl", "is-system-running", "--wait")
-    deadline_s, answer = time.monotonic() + limit_s, "none"
+    deadline_s, answer = time.monotonic() + timeout_s, "none"
     with contextlib.suppress(subprocess.TimeoutExpired):
         while (left_s := deadline_s - time.monotonic()) > 0:
             done = subprocess.run(words, capture_output=True, text=True, timeout=left_s, check=False)
@@ -92,7 +92,7 @@ def wait_for_boot(command: list[str], limit_s: float) -> str:
             if answer.startswith("nsenter: cannot open"):  # the machine has exited
                 return answer
             time.sleep(BOOT_CHECK_INTERVAL_S)
-    return f"systemd has not started all units within {limit_s:.0f} s (its last response: {answer})"
+    return f"systemd has not started all units within {timeout_s:.0f} s (its last response: {answer})"
 
 
 def _install(machine: str, root: Path, *, with_quorate: bool) -> None:

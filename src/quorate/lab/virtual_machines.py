@@ -22,7 +22,7 @@ from quorate.client.endpoints import DEFAULT_PORT
 from quorate.lab import backends, qemu, systemd_machine
 from quorate.lab.backends import error_text, role_of
 from quorate.lab.ledger import Process
-from quorate.lab.namespaces import BOOT_LIMIT_S, Namespaces, in_group
+from quorate.lab.namespaces import BOOT_TIMEOUT_S, Namespaces, in_group
 from quorate.lab.plan import (
     CLIENT,
     CLIENT_NETWORK,
@@ -37,7 +37,7 @@ from quorate.lab.plan import (
 from quorate.model.base import decode, replace
 from quorate.runtime.overriding import override
 
-COMMAND_LIMIT_S: Final = 60.0
+COMMAND_TIMEOUT_S: Final = 60.0
 """Timeout for each command that this module runs on a machine, in guest seconds."""
 CONSOLE_LINES: Final = 3
 _SSH_OPTIONS: Final = (
@@ -82,19 +82,19 @@ class VirtualMachines(Namespaces):
 
     def wait_for_boot(self, machine: Machine) -> None:
         """Wait until systemd has started all units of a node. Raises LabError."""
-        limit_s = BOOT_LIMIT_S * self._hardware.slow
-        deadline_s, answer = time.monotonic() + limit_s, "none"
+        timeout_s = BOOT_TIMEOUT_S * self._hardware.slow
+        deadline_s, answer = time.monotonic() + timeout_s, "none"
         while (left_s := deadline_s - time.monotonic()) > 0:
             words = ("systemctl", "is-system-running", "--wait")
             try:
-                done = backends.run(self, machine, words, limit_s=left_s, capture=True)
+                done = backends.run(self, machine, words, timeout_s=left_s, capture=True)
             except subprocess.TimeoutExpired:
                 break
             if done.stdout.strip() in {"running", "degraded"}:
                 return
             answer = error_text(done)
             time.sleep(1.0)  # the machine cannot signal that sshd is listening
-        problem = f"it has not booted within {limit_s:.0f} s (the last response: {answer})"
+        problem = f"it has not booted within {timeout_s:.0f} s (the last response: {answer})"
         raise self._not_started(machine, problem)
 
     @override
@@ -218,7 +218,7 @@ class VirtualMachines(Namespaces):
 
     def _on_machine(self, machine: Machine, *words: str) -> list[str]:
         try:
-            done = backends.run(self, machine, words, limit_s=COMMAND_LIMIT_S * self._hardware.slow, capture=True)
+            done = backends.run(self, machine, words, timeout_s=COMMAND_TIMEOUT_S * self._hardware.slow, capture=True)
             if not done.returncode:
                 return done.stdout.splitlines()
             problem = error_text(done)

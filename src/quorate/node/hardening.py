@@ -65,23 +65,23 @@ class ProblemLog:
         self._logged.pop(what, None)
 
 
-def lock_for_process(path: Path, limit_s: float) -> int | None:
-    """Lock a file until this process exits. Return its descriptor, or None if it is still locked after `limit_s`."""
+def lock_for_process(path: Path, timeout_s: float) -> int | None:
+    """Lock a file until this process exits. Return its descriptor, or None if it is still locked after `timeout_s`."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # The kernel releases the lock when this process exits.
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    if lock_in_time(descriptor, limit_s):
+    if lock_in_time(descriptor, timeout_s):
         return descriptor
     os.close(descriptor)
     return None
 
 
-def lock_in_time(descriptor: int, limit_s: float) -> bool:
-    """Lock an open file or directory. Return False if another process still holds the lock after `limit_s`.
+def lock_in_time(descriptor: int, timeout_s: float) -> bool:
+    """Lock an open file or directory. Return False if another process still holds the lock after `timeout_s`.
 
     `flock` has no timeout, and a signal would also interrupt other waits in this process. So this function polls.
     """
-    deadline_s = time.monotonic() + limit_s
+    deadline_s = time.monotonic() + timeout_s
     while True:
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

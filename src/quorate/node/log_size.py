@@ -14,7 +14,7 @@ from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 CHECK_INTERVAL_S: Final = 1.0
 QUIET_INTERVAL_S: Final = 4.0
 """Seconds until the next check if no log has grown since the last one."""
-DISK_LIMIT_S: Final = 10.0
+DISK_TIMEOUT_S: Final = 10.0
 
 
 async def keep_logs_short(directory: Path, rest: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
@@ -22,7 +22,7 @@ async def keep_logs_short(directory: Path, rest: Callable[[float], Awaitable[Non
 
     `rest` waits for at least the given number of seconds.
     """
-    disk = DiskWork(f"the disk of {directory}", DISK_LIMIT_S)
+    disk = DiskWork(f"the disk of {directory}", DISK_TIMEOUT_S)
     previous, size = -1, 0
     while True:
         await rest(QUIET_INTERVAL_S if size == previous else CHECK_INTERVAL_S)

@@ -116,22 +116,22 @@ MAX_READ_ATTEMPTS: Final = 3
 """How many times a read is sent. The first attempts may be lost if etcd's leader dies."""
 
 
-async def _read(store: Store, request: ReadRequest, limit_s: float) -> Answered:
-    """Read from the store, and send the read again whenever no response comes within `limit_s`.
+async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> Answered:
+    """Read from the store, and send the read again whenever no response comes within `max_wait_s`.
 
     Return the first response, even a late one: otherwise no lease could be renewed while the store is slow. Raises
     StoreError.
     """
 
-    async def ask(limit_s: float) -> Answered:
+    async def ask(timeout_s: float) -> Answered:
         sent_at = boot_time_s()
-        return Answered(sent_at, await store.read(keys=request.keys, timeout_s=limit_s))
+        return Answered(sent_at, await store.read(keys=request.keys, timeout_s=timeout_s))
 
     asked, done = list[asyncio.Task[Answered]](), set[asyncio.Task[Answered]]()
     try:
         for left in range(MAX_READ_ATTEMPTS, 0, -1):
-            asked.append(start_task(ask(left * limit_s), "read", raises=Exception))
-            done, _ = await asyncio.wait(asked, timeout=limit_s, return_when=asyncio.FIRST_COMPLETED)
+            asked.append(start_task(ask(left * max_wait_s), "read", raises=Exception))
+            done, _ = await asyncio.wait(asked, timeout=max_wait_s, return_when=asyncio.FIRST_COMPLETED)
             if done:
                 break
         return await next(iter(done), asked[-1])
@@ -145,7 +145,7 @@ COPY_AFTER: Final = (0.25, 0.35)
 """The fractions of its timeout after which a transaction without a response is sent again."""
 
 
-async def _commit(store: Store, request: CommitRequest, limit_s: float) -> Committed:
+async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Committed:
     """Execute a transaction, and send it again if no response comes soon. Raises StoreError.
 
     A transaction can be lost during a leader election. Only one that writes one of its own guarded keys is resent,
@@ -154,13 +154,13 @@ async def _commit(store: Store, request: CommitRequest, limit_s: float) -> Commi
     written = {write.key for write in request.writes}
     is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, Equals))
     copies, done = list[asyncio.Task[Committed]](), set[asyncio.Task[Committed]]()
-    ends_at_s = boot_time_s() + limit_s
+    ends_at_s = boot_time_s() + timeout_s
     try:
         for part in (*(COPY_AFTER if is_executed_once else ()), None):
             left_s = ends_at_s - boot_time_s()
             commit = store.commit(request.guards, request.writes, timeout_s=left_s)
             copies.append(start_task(commit, "commit", raises=Exception))
-            wait_s = None if part is None else part * limit_s
+            wait_s = None if part is None else part * timeout_s
             done, _ = await asyncio.wait(copies, timeout=wait_s, return_when=asyncio.FIRST_COMPLETED)
             if done:
                 break
@@ -187,9 +187,9 @@ async def carry_out(store: Store, request: ReadRequest | CommitRequest, timings:
     sent_at = boot_time_s()  # a renewed lease counts from the time before its request was sent (rule 1)
     try:
         if isinstance(request, ReadRequest):
-            return await _read(store, request, timings.store_read_limit_s)
-        limit_s = patience * timings.store_commit_limit_s + EXTRA_WRITE_S * (len(request.writes) - 1)
-        return Answered(sent_at, await _commit(store, request, limit_s))
+            return await _read(store, request, timings.store_read_timeout_s)
+        timeout_s = patience * timings.store_commit_timeout_s + EXTRA_WRITE_S * (len(request.writes) - 1)
+        return Answered(sent_at, await _commit(store, request, timeout_s))
     except OutcomeUnknown:
         return Unknown() if isinstance(request, CommitRequest) else NotExecuted()
     except StoreError as problem:

@@ -61,8 +61,8 @@ class ClusterSummary(LocalValue):
     def is_old(self) -> bool:
         """Return True if the node has no majority, so the page's data is stale."""
         # Without a majority, lost voters are not recorded, but the cache ages.
-        limit_s = LATE_S if self.me.lease_over else OLD_S
-        return self.age_s >= limit_s or len(self.status.store.voters_up) < self.status.store.majority
+        timeout_s = LATE_S if self.me.lease_over else OLD_S
+        return self.age_s >= timeout_s or len(self.status.store.voters_up) < self.status.store.majority
 
     @property
     def freshness(self) -> str:

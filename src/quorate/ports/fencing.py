@@ -33,7 +33,7 @@ class FenceAgents(Protocol):
         """Return True if a fence agent with this name is installed."""
         ...
 
-    async def call(self, agent: str, inputs: Mapping[str, str], limit_s: float) -> AgentAnswer:
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentAnswer:
         """Call the fence agent and return its result.
 
         An error of the agent is part of the result, and is not raised. If the caller is canceled, the agent is killed.

@@ -26,14 +26,14 @@ class Outages:
         self._gaps_s = deque([math.inf] * SAMPLES, SAMPLES)
         self._outage_gap_s = math.inf
         self._renewed_s = self._lease_until_s = 0.0
-        self._calm_s = self._limit_s = -math.inf
+        self._calm_s = self._deadline_s = -math.inf
 
     def note_lease(self, now_s: float, left_s: float) -> None:
         """Record the remaining lease time. The watchdog thread calls this several times a second."""
         gap_s, lease_s = now_s - self._renewed_s, self._lease_until_s - self._renewed_s
         if gap_s > self._outage_gap_s:
             if self._renewed_s > self._calm_s:  # outages in quick succession share one deadline
-                self._limit_s = self._renewed_s + 2 * lease_s + RECOVERY_S
+                self._deadline_s = self._renewed_s + 2 * lease_s + RECOVERY_S
             # TCP backs off exponentially, so a connection can stay stalled for as long again.
             self._calm_s = max(self._calm_s, now_s + min(gap_s, lease_s) + RECOVERY_S)
         if left_s and abs(now_s + left_s - self._lease_until_s) > 0.001:
@@ -43,4 +43,4 @@ class Outages:
 
     def excuses(self, began_s: float) -> bool:
         """Return True if an outage may have caused the failure of a check that started at this time."""
-        return began_s < min(self._calm_s, self._limit_s)
+        return began_s < min(self._calm_s, self._deadline_s)

@@ -66,10 +66,10 @@ from quorate.wire.holdings import OtherHolding
 from quorate.wire.host_names import OWN_PREFIX
 from quorate.wire.lease_page import LeaseReader
 
-CLOSE_LIMIT_S: Final = 5.0
+CLOSE_TIMEOUT_S: Final = 5.0
 """How long an exiting host waits for the resources that are being closed."""
 
-IMPORT_LIMIT_S: Final = 30.0
+MIN_IMPORT_TIMEOUT_S: Final = 30.0
 """The minimum timeout for importing a resource type, which is slow on a busy machine."""
 
 
@@ -145,7 +145,7 @@ class Runner:
                 await instance.offline_event.wait()
                 await instance.end_standby()
             if self._tasks:  # the daemon stops a deleted resource's host while its type still cleans up
-                await asyncio.wait(self._tasks, timeout=CLOSE_LIMIT_S)
+                await asyncio.wait(self._tasks, timeout=CLOSE_TIMEOUT_S)
         finally:
             self._launcher.close()
             self._watchdog_thread.stop()
@@ -429,8 +429,8 @@ class Runner:
             self._opening[command.resource_id] = start_task(self._read_and_open(command), f"read {command.type_name}")
             return
         try:
-            limit_s = max(IMPORT_LIMIT_S, command.deadlock_timeout_ms / 1000)
-            with self.calls.running(command.resource_id, "import", limit_s):
+            timeout_s = max(MIN_IMPORT_TIMEOUT_S, command.deadlock_timeout_ms / 1000)
+            with self.calls.running(command.resource_id, "import", timeout_s):
                 kind = find_type(command.type_name)
             properties = complete_properties(kind.manifest, command.properties, command.secrets)
         except UnknownType as problem:

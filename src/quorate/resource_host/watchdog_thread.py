@@ -1,7 +1,7 @@
 """The watchdog thread, which makes the resource host exit if its event loop hangs.
 
 The thread monitors the lease page (design §2(a)), the running calls, and the event loop itself (behaviours 04 §1.1). It
-checks them when the lease expires, and at least every `SLEEP_LIMIT_S` while a resource runs.
+checks them when the lease expires, and at least every `MAX_SLEEP_S` while a resource runs.
 
 When the lease expires, the sentinel has a moment to freeze this process. After that, the thread tells the event loop to
 terminate all resources that were started under that lease. If one is still running after the timeout on the lease page,
@@ -33,7 +33,7 @@ from quorate.runtime.clock import boot_time_s, running_time_s
 from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_OVER
 from quorate.wire.lease_page import LeaseReader
 
-SLEEP_LIMIT_S: Final = 0.05
+MAX_SLEEP_S: Final = 0.05
 """The maximum interval between two checks of the watchdog thread.
 
 The thread cannot sleep until the lease expires, because the lease may be revoked earlier. A sleep also lasts longer
@@ -75,7 +75,7 @@ class WatchdogThread:
         """Callbacks that the watchdog thread runs at each check, with the current time and the remaining lease time.
 
         They must be quick, because the thread checks nothing while they run."""
-        self._lease_left_s = SLEEP_LIMIT_S
+        self._lease_left_s = MAX_SLEEP_S
         self._expired: frozenset[str] = frozenset()
         self._expired_since_s = 0.0
         self._ping_sent_s: float | None = None
@@ -119,7 +119,7 @@ class WatchdogThread:
     def _run(self) -> None:
         while not self._stops:
             now_s = boot_time_s()
-            sleep_s = min(SLEEP_LIMIT_S, self.check_lease(now_s))
+            sleep_s = min(MAX_SLEEP_S, self.check_lease(now_s))
             if (hanging_call := self.find_hanging_call(running_time_s())) is not None:
                 self._deadlock(hanging_call, running_time_s())
             for periodic_call in self.periodic_calls:
@@ -132,7 +132,7 @@ class WatchdogThread:
     def check_lease(self, now_s: float) -> float:
         """Check the lease, and return how many seconds the thread may sleep until the next check."""
         if self._lease is None:
-            return SLEEP_LIMIT_S
+            return MAX_SLEEP_S
         lease = self._lease.read()
         started = self._started_under.copy()
         # Each resource belongs to the incarnation under which it was started. When a new incarnation begins, no
@@ -145,7 +145,7 @@ class WatchdogThread:
         self._lease_left_s = 0.0 if over else max(0.0, lease.lease_until_s - now_s)
         if not over:
             self._expired = over
-            return max(waits_s, 0.001) if started else SLEEP_LIMIT_S
+            return max(waits_s, 0.001) if started else MAX_SLEEP_S
         if not self._expired:
             self._expired_since_s = now_s - lease.freezing_s
         if over - self._expired:
@@ -170,10 +170,10 @@ class WatchdogThread:
                 self._ping_sent_s = now_s
                 self._call_in_loop(self._answer_ping)
             return None
-        limit_s = self._calls.shortest_limit_s()
-        if limit_s is None or now_s <= self._ping_sent_s + limit_s:
+        timeout_s = self._calls.shortest_timeout_s()
+        if timeout_s is None or now_s <= self._ping_sent_s + timeout_s:
             return None
-        no_call = RunningCall(" ".join(self._calls.limits_s), "a task or callback", self._ping_sent_s, limit_s, None)
+        no_call = RunningCall(" ".join(self._calls.limits_s), "a task or callback", self._ping_sent_s, timeout_s, None)
         return self._calls.longest() or no_call
 
     def _answer_ping(self) -> None:

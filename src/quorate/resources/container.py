@@ -29,8 +29,8 @@ from quorate.runtime.proxy import Proxy
 from quorate.sdk.facilities import CallEnd, CannotLimit, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
-CALL_LIMIT_MS: Final = 60_000
-IMAGE_LIMIT_MS: Final = 600_000
+CALL_TIMEOUT_MS: Final = 60_000
+IMAGE_TIMEOUT_MS: Final = 600_000
 """The timeout for loading or pulling an image."""
 OWN_OPTIONS: Final = frozenset(
     ("--name", "--restart", "--replace", "--rm", "--detach", "-d", "--pull", "--cgroups", "--log-driver", "--pod")
@@ -173,7 +173,7 @@ class Container(SandboxedService):
         if (await self._podman(*has_image)).exit_code == 0:
             return
         source = ("load", "--quiet", "--input", settings.archive) if settings.archive else ("pull", settings.image)
-        step = self._podman(*source, limit_ms=IMAGE_LIMIT_MS)
+        step = self._podman(*source, timeout_ms=IMAGE_TIMEOUT_MS)
         end = await wait_with_progress(self.context, "the node gets the image", step)
         if end.exit_code != 0:
             raise CannotComeOnlineHere(f"this node has no image {settings.image}, and cannot get it: {end.text}")
@@ -206,10 +206,10 @@ class Container(SandboxedService):
             uses_cluster=False,
         )
         assert self._sandbox is not None
-        end = await self._sandbox.call(program, limit_ms=CALL_LIMIT_MS)
+        end = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
         if end.exit_code != 0 and "conmon exited prematurely" in end.text:
             # Podman 5 fails once when it notices that the previous container was killed.
-            end = await self._sandbox.call(program, limit_ms=CALL_LIMIT_MS)
+            end = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
         if end.exit_code != 0:
             raise ResourceFailed(f"the container did not start: {end.text}")
         for line in end.output.splitlines():
@@ -223,7 +223,7 @@ class Container(SandboxedService):
             self._left_processes = False
             grace_s = self.read_settings(Settings).stop_grace_s
             words = ("rm", "--force", "--ignore", "--time", str(grace_s), self._name)
-            step = self._podman(*words, limit_ms=grace_s * 1000 + CALL_LIMIT_MS)
+            step = self._podman(*words, timeout_ms=grace_s * 1000 + CALL_TIMEOUT_MS)
             try:
                 end = await wait_with_progress(self.context, "waiting for the container to stop", step)
                 problem = end.text if end.exit_code != 0 else ""
@@ -246,11 +246,11 @@ class Container(SandboxedService):
             return False
         raise ResourceFailed(f"the container has exited with the code {end.text}")
 
-    async def _podman(self, *words: str, limit_ms: int = CALL_LIMIT_MS) -> CallEnd:
+    async def _podman(self, *words: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
         assert self._sandbox is not None
         proxy = Proxy.of_node().for_programs() if words[0] == "pull" else {}
         program = Program(arguments=("podman", *words), environment=proxy, user="", uses_cluster=False)
-        return await self._sandbox.call(program, limit_ms=limit_ms)
+        return await self._sandbox.call(program, limit_ms=timeout_ms)
 
 
 def _own_limits() -> Iterator[str]:

@@ -163,7 +163,7 @@ class GenericScript(SandboxedService):
                 await self._call("stop", self.read_settings(Settings).stop_limit_ms)
         await super().terminate()
 
-    async def _call(self, action: str, limit_ms: int) -> CallEnd:
+    async def _call(self, action: str, timeout_ms: int) -> CallEnd:
         assert self._sandbox is not None
         settings = self.read_settings(Settings)
         program = Program(
@@ -173,7 +173,7 @@ class GenericScript(SandboxedService):
         )
         doing = f"calling {settings.script} {action}"
         report_waiting(self.context, doing)
-        end = await wait_with_progress(self.context, doing, self._sandbox.call(program, limit_ms=limit_ms))
+        end = await wait_with_progress(self.context, doing, self._sandbox.call(program, limit_ms=timeout_ms))
         if action != "status":
             for line in end.output.splitlines():
                 self.context.log(line)

@@ -299,9 +299,9 @@ class IpAddress(ResourceType):
             raise ResourceFailed(f"{found.address} is {use}")
         return found
 
-    async def _probe(self, address: ServiceAddress, limit_ms: int) -> tuple[str | None, float]:
+    async def _probe(self, address: ServiceAddress, timeout_ms: int) -> tuple[str | None, float]:
         """Return the MAC address of the machine that has the address, and the time of the result."""
-        owner = await self.context.addresses.probe(address, limit_ms)
+        owner = await self.context.addresses.probe(address, timeout_ms)
         return owner, asyncio.get_running_loop().time()
 
     async def _owner(self, address: ServiceAddress, settings: Settings) -> str | None:
@@ -329,9 +329,9 @@ class IpAddress(ResourceType):
         self._unverified = False
         return (await self._probe(address, settings.probe_limit_ms))[0]
 
-    async def _verify(self, address: ServiceAddress, limit_ms: int) -> None:
+    async def _verify(self, address: ServiceAddress, timeout_ms: int) -> None:
         """Probe again while this node uses the address, and report a failure if another machine responds."""
-        owner, _ = await self._probe(address, limit_ms)
+        owner, _ = await self._probe(address, timeout_ms)
         if owner is not None and self._address == address:
             self.context.report_failure("general", f"{address.address} is also in use on this network by {owner}")
 

@@ -77,11 +77,11 @@ def closed_until_s(known: JobRuns) -> float:
 
 
 def next_run(
-    schedule: str, zone: tzinfo, known: JobRuns, now_s: float, *, repeats: bool, late_limit_s: float
+    schedule: str, zone: tzinfo, known: JobRuns, now_s: float, *, repeats: bool, max_late_s: float
 ) -> NextRun | None:
     """Return the next run of an idle job, or None if the schedule never fires again.
 
-    An interrupted run is repeated only if `repeats` is True. A missed run starts late, but at most `late_limit_s` after
+    An interrupted run is repeated only if `repeats` is True. A missed run starts late, but at most `max_late_s` after
     its scheduled time.
     """
     last = known.runs[-1] if known.runs else None
@@ -96,7 +96,7 @@ def next_run(
         """Return the run for a scheduled time, or None if it must not start."""
         local = f"{datetime.fromtimestamp(due_s, zone):%Y-%m-%d %H:%M:%S}" if has_fixed_hours else ""
         has_begun = any(run.due_s == due_s or (local and run.local_time == local) for run in known.runs)
-        if has_begun or due_s <= closed_s or now_s - due_s > max(late_limit_s, LATE_AFTER_S):
+        if has_begun or due_s <= closed_s or now_s - due_s > max(max_late_s, LATE_AFTER_S):
             return None
         return NextRun(due_s, max(due_s, now_s), "scheduled" if now_s - due_s <= LATE_AFTER_S else "late", local)
 

@@ -22,9 +22,9 @@ def report_waiting(context: Context, detail: str) -> None:
     context.report_progress(detail, next(_STEPS))
 
 
-async def within(limit_s: float, step: Coroutine[Any, Any, T]) -> T:
+async def within(timeout_s: float, step: Coroutine[Any, Any, T]) -> T:
     """Await `step` and return its result. On timeout, cancel it and raise TimeoutError."""
-    async with asyncio.timeout(limit_s):
+    async with asyncio.timeout(timeout_s):
         return await step
 
 

@@ -34,11 +34,11 @@ FIRST_PAUSE_S: Final = 1.0
 LONGEST_PAUSE_S: Final = 300.0
 REPEAT_S: Final = 600.0
 """The interval at which a successful update is repeated, in case the record was changed externally."""
-UPDATE_LIMIT_S: Final = 15
+UPDATE_TIMEOUT_S: Final = 15
 """Seconds that `nsupdate` waits for the DNS server."""
-CALL_LIMIT_MS: Final = 20_000
+CALL_TIMEOUT_MS: Final = 20_000
 
-SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=UPDATE_LIMIT_S)
+SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=UPDATE_TIMEOUT_S)
 PROGRAM_MISSING: Final = 127
 """The shell's exit code for "command not found"."""
 
@@ -261,7 +261,7 @@ class NetworkName(ResourceType):
                 uses_cluster=False,
             )
             self._sandbox = await self.context.processes.open_sandbox(lambda: None)
-            end = await self._sandbox.call(program, limit_ms=CALL_LIMIT_MS)
+            end = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
         except (ResourceProblem, FacilityError, OSError) as problem:
             return str(problem)
         finally:

@@ -19,7 +19,7 @@ from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Program
 from quorate.sdk.resource_type import ResourceFailed
 
-START_LIMIT_MS: Final = 20_000
+START_TIMEOUT_MS: Final = 20_000
 
 MANIFEST: Final = Manifest(
     name="probe_port",
@@ -66,7 +66,7 @@ class ProbePort(SandboxedService):
         port = str(self.context.properties["port"])
         arguments = (sys.executable, "-I", "-S", probe_server.__file__, port)
         end = await self._sandbox.call(
-            Program(arguments=arguments, user="", uses_cluster=False), limit_ms=START_LIMIT_MS
+            Program(arguments=arguments, user="", uses_cluster=False), limit_ms=START_TIMEOUT_MS
         )
         if end.exit_code != 0:
             raise ResourceFailed(f"port {port} cannot be opened: {end.text}")

@@ -193,7 +193,7 @@ class ScheduledJob(ResourceType):
                 known,
                 now_s,
                 repeats=settings.after_failure == "repeat",
-                late_limit_s=settings.late_limit_s,
+                max_late_s=settings.late_limit_s,
             )
             wait_s = found.begin_s - now_s if found is not None else LONGEST_SLEEP_S
             if found is None or wait_s > 0:

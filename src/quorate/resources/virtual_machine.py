@@ -32,8 +32,8 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, ResourceFailed, ResourceType
 
-CALL_LIMIT_MS: Final = 60_000
-MIGRATION_LIMIT_MS: Final = 3_600_000
+CALL_TIMEOUT_MS: Final = 60_000
+MIGRATION_TIMEOUT_MS: Final = 3_600_000
 CHECK_INTERVAL_S: Final = 0.1
 MARK: Final = ("--uri", MOVED_MARK)
 """The virsh options that select the migration marker in a domain's metadata."""
@@ -170,7 +170,7 @@ class VirtualMachine(ResourceType):
     async def _wait_until_forgotten(self, domain: str) -> None:
         """Wait until libvirt has noticed that the VM's process was killed. Raise ResourceFailed."""
         try:
-            async with asyncio.timeout(CALL_LIMIT_MS / 1000):
+            async with asyncio.timeout(CALL_TIMEOUT_MS / 1000):
                 while await self._state(domain):  # this process gets no libvirt events
                     with contextlib.suppress(ResourceFailed, HoldRefused):  # it may have just been started by hand
                         await self._hold(domain)
@@ -211,7 +211,7 @@ class VirtualMachine(ResourceType):
         target = settings.migrate_to.replace("{node}", node)
         try:
             await self._require("metadata", domain, *MARK, *mark)
-            step = self._require("migrate", *options, domain, target, limit_ms=MIGRATION_LIMIT_MS)
+            step = self._require("migrate", *options, domain, target, timeout_ms=MIGRATION_TIMEOUT_MS)
             await wait_with_progress(self.context, f"the virtual machine moves to {node}", step)
         except ResourceFailed as problem:
             self.context.log(f"live migration is not possible, so the machine restarts: {problem}", level="warning")
@@ -276,17 +276,17 @@ class VirtualMachine(ResourceType):
         end = await self._virsh("metadata", domain, *MARK)
         return end.output if end.exit_code == 0 else ""
 
-    async def _require(self, *words: str, limit_ms: int = CALL_LIMIT_MS) -> None:
+    async def _require(self, *words: str, timeout_ms: int = CALL_TIMEOUT_MS) -> None:
         """Run a virsh command. Raise ResourceFailed if it fails."""
-        end = await self._virsh(*words, limit_ms=limit_ms)
+        end = await self._virsh(*words, timeout_ms=timeout_ms)
         if end.exit_code != 0:
             raise ResourceFailed(f"virsh {words[0]}: {end.text}")
 
-    async def _virsh(self, *words: str, limit_ms: int = CALL_LIMIT_MS) -> CallEnd:
+    async def _virsh(self, *words: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
         arguments = ("virsh", "--connect", "qemu:///system", *words)
         program = Program(arguments=arguments, environment={"LC_ALL": "C"}, user="", uses_cluster=False)
         try:
-            return await call_alone(self.context, program, limit_ms)
+            return await call_alone(self.context, program, timeout_ms)
         except CannotStart as problem:
             raise CannotComeOnlineHere(f"{problem}. Install it: {install_step('libvirt-clients')}") from problem
 

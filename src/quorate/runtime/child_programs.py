@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from asyncio.subprocess import Process
 
 MOST_BYTES: Final = 1_000_000
-DEATH_LIMIT_S: Final = 1.0
+KILL_TIMEOUT_S: Final = 1.0
 """Seconds to wait for a killed process, which cannot die while in uninterruptible disk sleep."""
 _STEP_S: Final = 0.1
 _ERRORS: Final = {"apart": subprocess.PIPE, "in output": subprocess.STDOUT, "dropped": subprocess.DEVNULL}
@@ -49,7 +49,7 @@ class ChildProgram:
 
     words: Sequence[str]
     _: KW_ONLY
-    limit_s: float
+    timeout_s: float
     most_bytes: int = MOST_BYTES
     """Maximum size of stdout and of stderr. The program is killed if it prints more."""
     keeps_end: bool = False
@@ -144,7 +144,7 @@ class _Run:
 
     def living(self) -> Iterator[float]:
         program, has_ended = self._program, False
-        end_s, unsent = boot_time_s() + program.limit_s, program.input
+        end_s, unsent = boot_time_s() + program.timeout_s, program.input
         while True:
             is_late = boot_time_s() >= end_s  # what the program has done until now still counts
             for number, _ in self.events.poll(0):
@@ -161,7 +161,7 @@ class _Run:
                 else:
                     self._read(number)
             if is_late and not has_ended:
-                self._limit = f"did not exit within {program.limit_s:g} s"
+                self._limit = f"did not exit within {program.timeout_s:g} s"
             if is_late or self._limit or (has_ended and not self._pipes):
                 break
             yield max(0.0, end_s - boot_time_s())
@@ -186,7 +186,7 @@ class _Run:
         self._kill()
         for number in list(self._pipes):
             self._close(number)
-        end_s = boot_time_s() + DEATH_LIMIT_S
+        end_s = boot_time_s() + KILL_TIMEOUT_S
         while self._process.poll() is None and (self._program.must_die or boot_time_s() < end_s):
             yield _STEP_S
 
@@ -228,19 +228,19 @@ async def start_owned(
     )  # fmt: skip
 
 
-async def end_owned(process: Process, limit_s: float) -> None:
-    """Stop a `start_owned` program with SIGTERM, then SIGKILL after `limit_s` or on cancellation."""
+async def end_owned(process: Process, timeout_s: float) -> None:
+    """Stop a `start_owned` program with SIGTERM, then SIGKILL after `timeout_s` or on cancellation."""
     import asyncio
 
     try:
         with contextlib.suppress(ProcessLookupError, TimeoutError):
-            if limit_s > 0:
+            if timeout_s > 0:
                 process.terminate()
-                async with asyncio.timeout(limit_s):
+                async with asyncio.timeout(timeout_s):
                     await process.wait()
     finally:
         with contextlib.suppress(ProcessLookupError):
             process.kill()
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(DEATH_LIMIT_S):
+        async with asyncio.timeout(KILL_TIMEOUT_S):
             await process.wait()

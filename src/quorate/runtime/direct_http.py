@@ -111,7 +111,7 @@ class DirectHttpClient:
     def send(self, request: HttpRequest) -> HttpAnswer:
         """Send a request and return the response. Raises NoAnswer."""
         content = bytearray()
-        with self.stream(request, end_s=boot_time_s() + request.limit_s) as (status, parts):
+        with self.stream(request, end_s=boot_time_s() + request.timeout_s) as (status, parts):
             while wants_more(request, content) and (part := next(parts, None)) is not None:
                 content += part
         return HttpAnswer(status, bytes(content[: request.most_bytes]))
@@ -121,7 +121,7 @@ class DirectHttpClient:
         """Stream a response: yield its status code and an iterator of chunks. Raises NoAnswer."""
         with _failures(was_sent=False):
             connection = self._kept_connection() or self._connect(request)
-        silence_s, is_kept = request.silence_s or request.limit_s, False
+        silence_s, is_kept = request.silence_s or request.timeout_s, False
         try:
             with _failures(was_sent=True):
                 connection.settimeout(silence_s)
@@ -147,15 +147,15 @@ class DirectHttpClient:
         return None
 
     def _connect(self, request: HttpRequest) -> socket.socket:
-        url, limit_s = urlsplit(request.url), request.connect_s or request.limit_s
+        url, timeout_s = urlsplit(request.url), request.connect_s or request.timeout_s
         with contextlib.ExitStack() as failing:
             if self._uds is not None:
                 connection = failing.enter_context(socket.socket(socket.AF_UNIX))
-                connection.settimeout(limit_s)
+                connection.settimeout(timeout_s)
                 connection.connect(self._uds)
             else:
                 port = url.port or (443 if url.scheme == "https" else 80)
-                connection = failing.enter_context(socket.create_connection((url.hostname, port), limit_s))
+                connection = failing.enter_context(socket.create_connection((url.hostname, port), timeout_s))
                 for option in ((socket.IPPROTO_TCP, socket.TCP_NODELAY, 1), *self._options):
                     connection.setsockopt(*option)
                 if url.scheme == "https":

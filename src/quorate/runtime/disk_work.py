@@ -25,10 +25,10 @@ class DiskWork:
     With `is_shared`, an operation waits for the previous one. Otherwise a busy disk counts as unresponsive.
     """
 
-    def __init__(self, name: str, limit_s: float, *, is_shared: bool = False) -> None:
+    def __init__(self, name: str, timeout_s: float, *, is_shared: bool = False) -> None:
         self._name = name
-        self._wait_s = limit_s if is_shared else 0.0
-        self._limit_s = limit_s
+        self._wait_s = timeout_s if is_shared else 0.0
+        self._timeout_s = timeout_s
         self._busy: asyncio.Future[Any] | None = None
 
     async def run(self, work: Callable[[], T]) -> T:
@@ -38,7 +38,7 @@ class DiskWork:
                 raise DiskNotResponding(f"{self._name} does not respond")
         self._busy = done = start_thread(work, self._name, daemon=True)
         try:
-            async with asyncio.timeout(self._limit_s):  # `wait_for` of Python 3.11 can hide a cancellation
+            async with asyncio.timeout(self._timeout_s):  # `wait_for` of Python 3.11 can hide a cancellation
                 return await asyncio.shield(done)
         except TimeoutError as late:
-            raise DiskNotResponding(f"{self._name} has not responded for {self._limit_s:g} s") from late
+            raise DiskNotResponding(f"{self._name} has not responded for {self._timeout_s:g} s") from late

@@ -60,7 +60,7 @@ class HttpClient:
 
         content = bytearray()
         with _failures():
-            async with asyncio.timeout(request.limit_s), self.stream(request) as answer:
+            async with asyncio.timeout(request.timeout_s), self.stream(request) as answer:
                 tls = answer.extensions["network_stream"].get_extra_info("ssl_object")
                 certificate = (tls and tls.getpeercert(binary_form=True)) or b""
                 async with contextlib.aclosing(answer.aiter_raw()) as parts:
@@ -98,7 +98,7 @@ class BlockingHttpClient:
 
     def send(self, request: HttpRequest) -> HttpAnswer:
         """Send a request and return the response. Raises NoAnswer."""
-        content, previous = bytearray(), _end_s.set(boot_time_s() + request.limit_s)
+        content, previous = bytearray(), _end_s.set(boot_time_s() + request.timeout_s)
         try:
             with _failures(), self._http.stream(**_options(request, _limit_reading)) as answer:
                 parts = answer.iter_raw()
@@ -129,7 +129,9 @@ def _options(request: HttpRequest, trace: object) -> dict[str, Any]:
         "params": request.query or None,
         "headers": {**request.headers, "accept-encoding": "identity"},
         "content": request.body,
-        "timeout": httpx2.Timeout(request.silence_s or request.limit_s, connect=request.connect_s or request.limit_s),
+        "timeout": httpx2.Timeout(
+            request.silence_s or request.timeout_s, connect=request.connect_s or request.timeout_s
+        ),
         "extensions": {"trace": trace, "sni_hostname": request.server_name or None},
     }
 

@@ -23,7 +23,7 @@ class HttpRequest:
     method: str
     url: str
     _: KW_ONLY
-    limit_s: float
+    timeout_s: float
     """Overall timeout, including reading the response."""
     most_bytes: int
     connect_s: float | None = None

@@ -11,14 +11,14 @@ FIRST_ERROR: Final = 400
 """The lowest HTTP status that counts as a failure."""
 
 
-async def request_from(url: str, limit_s: float) -> str:
+async def request_from(url: str, timeout_s: float) -> str:
     """Send a GET request. Return a message for an error status, else "". Raises if there is no response."""
     from quorate.runtime.http_clients import HttpClient  # most resource hosts need no HTTP client
     from quorate.runtime.http_requests import HttpRequest
 
     # This tests liveness, not identity. So certificates are not verified, and the body is not read.
     async with contextlib.aclosing(HttpClient(tls=False)) as client:
-        status = (await client.send(HttpRequest("GET", url, limit_s=limit_s, most_bytes=0, cuts=True))).status
+        status = (await client.send(HttpRequest("GET", url, timeout_s=timeout_s, most_bytes=0, cuts=True))).status
     return f"HTTP status {status}" if status >= FIRST_ERROR else ""
 
 

@@ -37,9 +37,9 @@ class OutsideProcess:
         Raise ResourceFailed if the process cannot be killed.
         """
         try:
-            for number, limit_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_LIMIT_S)):
+            for number, timeout_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_LIMIT_S)):
                 signal.pidfd_send_signal(self._handle, number)  # noqa: TID251 - see above
-                if await self._has_ended(limit_s):
+                if await self._has_ended(timeout_s):
                     return
         except ProcessLookupError:
             return

@@ -14,7 +14,7 @@ from quorate.web.pages.trouble import ShownLog, shown_log
 from quorate.web.service import NotDone, Service
 
 LAST_LINES: Final = 5
-LAST_LIMIT_S: Final = 2.0
+TAIL_TIMEOUT_S: Final = 2.0
 """Timeout for a log excerpt on a page about something else, because a node can be slow."""
 MOST_LINES: Final = 200
 
@@ -33,6 +33,6 @@ async def last_lines(
         return None
     found = None
     with contextlib.suppress(TimeoutError, NotDone):
-        async with asyncio.timeout(LAST_LIMIT_S):
+        async with asyncio.timeout(TAIL_TIMEOUT_S):
             found = await read_log(service, session, resource, LAST_LINES)
     return shown_log(summary.clock, resource, found)

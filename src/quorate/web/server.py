@@ -21,7 +21,7 @@ from quorate.wire.console_connection import browser_of
 
 MAX_REQUESTS: Final = 1000
 """Maximum concurrent requests. The daemon limits connections, but a request can outlive its connection."""
-STOP_LIMIT_S: Final = 2
+STOP_TIMEOUT_S: Final = 2
 STOP_CHECK_INTERVAL_S: Final = 0.5
 
 
@@ -61,7 +61,7 @@ def console_config(console: Console, own_socket: Path) -> Config:
         date_header=False,
         proxy_headers=False,
         limit_concurrency=MAX_REQUESTS,
-        timeout_graceful_shutdown=STOP_LIMIT_S,
+        timeout_graceful_shutdown=STOP_TIMEOUT_S,
     )
 
 

@@ -26,8 +26,8 @@ from quorate.schema.resources import NewResource
 from quorate.schema.tokens import NewToken, TokenRequest
 from quorate.schema.users import SignInAnswer, SignInRequest
 
-LIMIT_S: Final = 20.0
-HISTORY_LIMIT_S: Final = 2.0
+TIMEOUT_S: Final = 20.0
+HISTORY_TIMEOUT_S: Final = 2.0
 """Timeout for the history, which is read from the store. A page must not hang on an unresponsive store."""
 EVENTS_SILENCE_S: Final = 30.0
 """Read timeout of the event stream. The daemon sends keepalives more often than this."""
@@ -97,7 +97,7 @@ class Service:
         """Yield None once connected, then each store change. Raises NotDone."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{SERVICE_URL}/v1/events?changes=true"
-        request = HttpRequest("GET", url, limit_s=EVENTS_SILENCE_S, most_bytes=ANSWER_LIMIT_BYTES, headers=headers)
+        request = HttpRequest("GET", url, timeout_s=EVENTS_SILENCE_S, most_bytes=ANSWER_LIMIT_BYTES, headers=headers)
         try:
             async with self._http.stream(request) as answer:
                 if answer.status_code >= 300:
@@ -132,7 +132,7 @@ class Service:
         request = HttpRequest(
             method,
             SERVICE_URL + path,
-            limit_s=LIMIT_S,
+            timeout_s=TIMEOUT_S,
             most_bytes=ANSWER_LIMIT_BYTES,
             query=query,
             headers=headers,
@@ -161,7 +161,7 @@ async def or_none(view: Awaitable[V]) -> V | None:
     Raises NotDone if the user may not see the view.
     """
     try:
-        async with asyncio.timeout(HISTORY_LIMIT_S):
+        async with asyncio.timeout(HISTORY_TIMEOUT_S):
             return await view
     except TimeoutError:
         return None

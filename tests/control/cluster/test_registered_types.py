@@ -42,7 +42,7 @@ class Own(WellBehaved):
     manifest = replace(WellBehaved.manifest, name="own")
 """
 NEWER = CODE + "# corrected\n"
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 def register(code: str, name: str = "own") -> Command:
@@ -77,7 +77,7 @@ async def let_node_follow(world: NodeInMemory, root: Path, node: int = 1) -> Non
     task.wake.repeat()
     async with asyncio.TaskGroup() as group:
         running = group.create_task(task.run())
-        assert await wait_for(world, nodes_know_type("own"), LIMIT_S) == "done"
+        assert await wait_for(world, nodes_know_type("own"), TIMEOUT_S) == "done"
         running.cancel()
 
 

@@ -12,7 +12,7 @@ from quorate.core.authority.lease import EndAll, KeepOnly, Lease, LeaseMoved, Ph
 from quorate.core.authority.messages import Heard, Order, Peer, Renewal
 from quorate.core.authority.patience import LONGEST_PAUSE_S, Patience
 from quorate.core.authority.step_context import StepContext
-from quorate.core.authority.suspension import IDLE_LIMIT_S, SETTLING_LIMIT_S, Limits
+from quorate.core.authority.suspension import IDLE_TIMEOUT_S, SETTLING_TIMEOUT_S, Limits
 from quorate.core.authority.timings import DEFAULT
 
 L, G = DEFAULT.lease_s, DEFAULT.ending_s
@@ -79,7 +79,7 @@ def test_each_group_is_killed_at_its_limit_and_the_incarnation_ends_with_the_las
 def test_incarnation_ends_if_the_kernel_does_not_confirm_the_freeze() -> None:
     lease = granted()
     lease.tick(END)
-    assert lease.tick(END + SETTLING_LIMIT_S) == (EndAll("1.a", "something was neither frozen nor killed in time"),)
+    assert lease.tick(END + SETTLING_TIMEOUT_S) == (EndAll("1.a", "something was neither frozen nor killed in time"),)
 
 
 def test_suspended_node_that_must_leave_kills_without_thawing() -> None:
@@ -92,8 +92,8 @@ def test_node_without_groups_keeps_its_incarnation_for_a_minute() -> None:
     lease = granted({})
     lease.tick(END)
     lease.settled(frozenset(), END)
-    assert (lease.tick(END + IDLE_LIMIT_S - 1), lease.phase) == ((), Phase.SUSPENDED)
-    assert lease.tick(END + IDLE_LIMIT_S) == (EndAll("1.a", "no group may stay suspended any longer"),)
+    assert (lease.tick(END + IDLE_TIMEOUT_S - 1), lease.phase) == ((), Phase.SUSPENDED)
+    assert lease.tick(END + IDLE_TIMEOUT_S) == (EndAll("1.a", "no group may stay suspended any longer"),)
 
 
 class Observer:

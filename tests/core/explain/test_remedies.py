@@ -51,7 +51,7 @@ def test_wait_is_proposed_for_a_node_that_is_about_to_be_admitted() -> None:
 
 def test_open_port_is_proposed_for_a_node_whose_heartbeats_are_blocked() -> None:
     cluster = without_third(asks=True)
-    cluster.view.blocked_pairs = BlockedPairTimers().look(cluster.view, 0.0, limit_s=0.0)
+    cluster.view.blocked_pairs = BlockedPairTimers().look(cluster.view, 0.0, timeout_s=0.0)
     assert steps(cluster) == ("open UDP port 7401 in the firewalls of node n3 and the other nodes, and between them",)
 
 

@@ -59,7 +59,7 @@ def test_resource_never_restarts_more_often_than_its_threshold_allows(
 
 
 @pytest.mark.parametrize(
-    ("first_ms", "factor", "limit_ms", "delays"),
+    ("first_ms", "factor", "timeout_ms", "delays"),
     [
         (0, 2.0, 30_000, [0.0, 0.5, 1.0, 2.0, 4.0, 8.0, 16.0, 30.0, 30.0]),
         (0, 1.0, 30_000, [0.0, 0.5, 0.5]),
@@ -71,9 +71,9 @@ def test_resource_never_restarts_more_often_than_its_threshold_allows(
     ],
 )
 def test_restart_delay_grows_up_to_its_limit_and_is_never_below_its_first_value(
-    first_ms: int, factor: float, limit_ms: int, delays: list[float]
+    first_ms: int, factor: float, timeout_ms: int, delays: list[float]
 ) -> None:
-    rules = spec(restart_delay_ms=first_ms, restart_backoff_factor=factor, restart_delay_limit_ms=limit_ms)
+    rules = spec(restart_delay_ms=first_ms, restart_backoff_factor=factor, restart_delay_limit_ms=timeout_ms)
     assert [restart_delay_s(rules, before) for before in range(len(delays))] == delays
 
 

@@ -16,7 +16,7 @@ from twins.quorum_storage_memory import MemoryControl, MemoryStorage
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.timings import DEFAULT, FAST
 from quorate.core.quorum.storage_claims import (
-    ARBITRATION_LIMIT_S,
+    ARBITRATION_TIMEOUT_S,
     ClaimStatus,
     EndMember,
     ReadClaim,
@@ -206,16 +206,16 @@ def test_renewal_of_a_storage_claim_counts_from_when_it_was_sent() -> None:
 @pytest.mark.conformance("QU-14")
 def test_storage_claim_without_a_lease_is_given_up_after_the_arbitration_time() -> None:
     keeping = holding()
-    keeping.renewed(ARBITRATION_LIMIT_S)
-    assert keeping.step(ARBITRATION_LIMIT_S - 0.001, 0.0) is None
-    ended = keeping.step(ARBITRATION_LIMIT_S, 0.0)
+    keeping.renewed(ARBITRATION_TIMEOUT_S)
+    assert keeping.step(ARBITRATION_TIMEOUT_S - 0.001, 0.0) is None
+    ended = keeping.step(ARBITRATION_TIMEOUT_S, 0.0)
     assert isinstance(ended, EndMember)
-    keeping.ended(ARBITRATION_LIMIT_S, after_s=20.0)
-    assert isinstance(keeping.step(ARBITRATION_LIMIT_S, 0.0), ReleaseControl)
-    keeping.control_released(ARBITRATION_LIMIT_S)
-    assert keeping.step(ARBITRATION_LIMIT_S, 0.0) == ReadClaim()
-    keeping.claim_read(ClaimStatus(None, free=True, locked=False), ARBITRATION_LIMIT_S)
-    assert keeping.step(ARBITRATION_LIMIT_S + 0.01, 0.0) is None  # another node gets its chance first
+    keeping.ended(ARBITRATION_TIMEOUT_S, after_s=20.0)
+    assert isinstance(keeping.step(ARBITRATION_TIMEOUT_S, 0.0), ReleaseControl)
+    keeping.control_released(ARBITRATION_TIMEOUT_S)
+    assert keeping.step(ARBITRATION_TIMEOUT_S, 0.0) == ReadClaim()
+    keeping.claim_read(ClaimStatus(None, free=True, locked=False), ARBITRATION_TIMEOUT_S)
+    assert keeping.step(ARBITRATION_TIMEOUT_S + 0.01, 0.0) is None  # another node gets its chance first
 
 
 def test_node_keeps_the_quorum_storage_for_a_limited_time_after_its_lease_ends() -> None:

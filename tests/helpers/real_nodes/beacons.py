@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from promises import check_nothing_lost, check_one_owner
 from real_nodes.cable import CLONE_NEWNET
-from real_nodes.virtual_labs import LIMIT_S, Machines
+from real_nodes.virtual_labs import TIMEOUT_S, Machines
 
 from quorate.adapters.process import kernel
 from quorate.lab.plan import CLIENT, CONTROL_NETWORK
@@ -94,14 +94,14 @@ class Beacons:
         """Return all reports of a group."""
         return [report for report in self.received.copy() if report.group == group]
 
-    def until_on(self, group: str, node: int, limit_s: float = LIMIT_S) -> Report:
+    def until_on(self, group: str, node: int, timeout_s: float = TIMEOUT_S) -> Report:
         """Wait for a new report from this node, and return it."""
         known = len(self.of(group))
 
         def new() -> list[Report]:
             return [report for report in self.of(group)[known:] if report.node == node]
 
-        self.machines.until(f"{group} runs on node {node}", new, limit_s)
+        self.machines.until(f"{group} runs on node {node}", new, timeout_s)
         return new()[-1]
 
     def keeps_running(self, since: Report, seconds: float) -> None:
@@ -113,7 +113,7 @@ class Beacons:
             assert {report.run for report in reports[reports.index(since) :]} == {since.run}, f"{since} was replaced"
             return reports[-1].step >= goal
 
-        self.machines.until(f"{since.group} goes on", is_done, seconds + LIMIT_S)
+        self.machines.until(f"{since.group} goes on", is_done, seconds + TIMEOUT_S)
 
     def check_file(self, group: str, node: int, file: str) -> None:
         """Fail for good if a step that the group has reported is not in its file, as this node reads it."""

@@ -10,7 +10,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab
 
 ROOT = Path(__file__).parents[3]
-LIMIT_S = 300.0
+TIMEOUT_S = 300.0
 
 
 def build_package(directory: Path, version: str, *options: str, sources: Path = ROOT) -> Path:
@@ -28,9 +28,9 @@ def locked_tool(name: str) -> Path:
     return Path(output_of(sys.executable, ROOT / "packaging/inputs.py", "tool", name))
 
 
-def output_of(*words: str | Path, limit_s: float = 900.0) -> str:
+def output_of(*words: str | Path, timeout_s: float = 900.0) -> str:
     """Run a program on this computer, and return its output. Fail if the program fails."""
-    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=limit_s)
+    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=timeout_s)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout.strip()
 
@@ -38,7 +38,7 @@ def output_of(*words: str | Path, limit_s: float = 900.0) -> str:
 def execute(lab: Lab, number: int, command: str, status: int = 0) -> str:
     """Run a shell command on a machine, and return everything that it prints. Fail if it ends with another status."""
     words = ("bash", "-c", f"exec 2>&1; {command}")
-    done = backends.run(lab.backend, lab.machine(number), words, limit_s=LIMIT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(number), words, timeout_s=TIMEOUT_S, capture=True)
     assert done.returncode == status, f"{command}: exit status {done.returncode}: {done.stdout}{done.stderr}"
     return done.stdout
 

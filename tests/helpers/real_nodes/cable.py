@@ -79,10 +79,10 @@ def cable() -> Iterator[tuple[Namespace, Namespace]]:
             subprocess.run(["ip", "netns", "del", end.name], check=False, capture_output=True)
 
 
-def who_has(client: Namespace, limit_ms: int = 60, address: str = ADDRESS) -> str | None:
+def who_has(client: Namespace, timeout_ms: int = 60, address: str = ADDRESS) -> str | None:
     async def ask() -> str | None:
         with closing(Neighbours()) as neighbours:
-            return await neighbours.probe("link0", address, limit_ms)
+            return await neighbours.probe("link0", address, timeout_ms)
 
     return client.inside(lambda: asyncio.run(ask()))
 
@@ -106,6 +106,6 @@ while count:
 """
 
 
-def hear_announcements(card: str, address: str, count: int, limit_s: int) -> tuple[str, ...]:
+def hear_announcements(card: str, address: str, count: int, timeout_s: int) -> tuple[str, ...]:
     """Return a command that succeeds if an IPv4 address is announced so often on this interface within the limit."""
-    return (sys.executable, "-I", "-c", _LISTENER, card, address, str(count), str(limit_s))
+    return (sys.executable, "-I", "-c", _LISTENER, card, address, str(count), str(timeout_s))

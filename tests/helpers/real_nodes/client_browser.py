@@ -15,7 +15,7 @@ from real_nodes.made_labs import quorate_output
 from quorate.lab.cluster import Lab
 
 CHROMIUM = "/usr/bin/chromium"
-LIMIT_MS = 90_000
+TIMEOUT_MS = 90_000
 
 
 @contextlib.contextmanager
@@ -34,8 +34,8 @@ def console_of(lab: Lab) -> Iterator[Page]:
             viewport=ViewportSize(width=1440, height=900),
             reduced_motion="reduce",
         )
-        page.set_default_timeout(LIMIT_MS)
-        expect.set_options(timeout=LIMIT_MS)
+        page.set_default_timeout(TIMEOUT_MS)
+        expect.set_options(timeout=TIMEOUT_MS)
         page.goto(f"/sign-in?code={link['code']}")
         page.get_by_role("button", name="Sign in").click()
         expect(page.locator(".fresh")).to_contain_text("Live")

@@ -18,7 +18,7 @@ WAIT = ("--wait", "--timeout", "2min")
 
 def shell(scenario: Scenario, node: str, script: str) -> str:
     lab = scenario.lab
-    end = backends.run(lab.backend, lab.machine(node), ("bash", "-ec", script), limit_s=300, capture=True)
+    end = backends.run(lab.backend, lab.machine(node), ("bash", "-ec", script), timeout_s=300, capture=True)
     assert end.returncode == 0, end.stdout + end.stderr
     return end.stdout.strip()
 

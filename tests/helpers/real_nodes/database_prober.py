@@ -24,7 +24,7 @@ from quorate.resources.postgresql.session import QueryFailed, Session
 from quorate.runtime.clock import boot_time_s
 
 CLIENTS: Final = 4
-LIMIT_S: Final = 0.25
+TIMEOUT_S: Final = 0.25
 PAUSE_S: Final = 0.05
 """Seconds that a client waits after a failed commit, before it tries again."""
 
@@ -54,12 +54,12 @@ async def _write(sources: list[str], first: int, record: TextIO) -> None:
     while True:
         for source in sources:
             with contextlib.suppress(QueryFailed, TimeoutError):
-                async with asyncio.timeout(LIMIT_S):
+                async with asyncio.timeout(TIMEOUT_S):
                     session = await Session.open(source)
                 with contextlib.closing(session):
                     while True:
                         row += CLIENTS
-                        async with asyncio.timeout(LIMIT_S):
+                        async with asyncio.timeout(TIMEOUT_S):
                             await session.ask(f"INSERT INTO written VALUES ({row})")
                         record.write(f"{boot_time_s():.4f} {row}\n")
         await asyncio.sleep(PAUSE_S)

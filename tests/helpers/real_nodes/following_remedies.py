@@ -16,7 +16,7 @@ from real_nodes.under_watch import Cluster, until
 from quorate.lab import backends
 from quorate.lab.scenario import PROGRAM
 
-LIMIT_S = 90.0
+TIMEOUT_S = 90.0
 COMMAND = re.compile(
     r"(?:(?P<node>node\d)(?: on its machine)?: )?\bquorate (?P<words>[a-z](?:(?!\. |, |: )[^;()`\n])*)"
 )
@@ -47,7 +47,7 @@ def execute(cluster: Cluster, asked: str, command: Command) -> str:
     if command.words == "node run":
         backends.start(cluster.lab.backend, machine, line, cluster.lab.recipe(lambda _: None).log(machine))
         return ""
-    done = backends.run(cluster.lab.backend, machine, line, limit_s=LIMIT_S, capture=True)
+    done = backends.run(cluster.lab.backend, machine, line, timeout_s=TIMEOUT_S, capture=True)
     is_without_data = command.words == "status"  # a node without the database answers only with its problems
     assert done.returncode == 0 or is_without_data, f"{command} was refused: {done.stderr}"
     return done.stdout + done.stderr
@@ -75,7 +75,7 @@ def solve(
         seen.append(problem(cluster, code, asked))
         return None not in seen[-2:]
 
-    until(f"the status shows {code}", is_shown_twice, LIMIT_S)
+    until(f"the status shows {code}", is_shown_twice, TIMEOUT_S)
     remedy = seen[-1]
     assert remedy, f"{code} has no remedy"
     ways, read = ways_in(remedy), [remedy]
@@ -90,5 +90,5 @@ def solve(
         if not READ_ONLY.match(command.words):
             execute(cluster, asked, command)
     text = "\n".join(read)
-    until(f"{code} is solved by: {ways[way]}\n{text}", lambda: problem(cluster, code, asked) is None, LIMIT_S)
+    until(f"{code} is solved by: {ways[way]}\n{text}", lambda: problem(cluster, code, asked) is None, TIMEOUT_S)
     return text

@@ -16,7 +16,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
 from quorate.node.config.paths import FilePaths
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 def stop_node(lab: Lab, node: int) -> None:
@@ -24,7 +24,7 @@ def stop_node(lab: Lab, node: int) -> None:
     machine = lab.machine(node)
     for pid in lab.backend.node_processes(machine)["sentinel"]:
         os.kill(pid, signal.SIGTERM)
-    until(f"node{node} has stopped", lambda: "sentinel" not in lab.backend.node_processes(machine), LIMIT_S)
+    until(f"node{node} has stopped", lambda: "sentinel" not in lab.backend.node_processes(machine), TIMEOUT_S)
 
 
 def shut_down(lab: Lab, *order: int) -> None:
@@ -43,7 +43,7 @@ def start(lab: Lab, *nodes: int) -> None:
 def until_voting(lab: Lab, *nodes: int) -> None:
     """Wait until each of these nodes reports that all of them vote."""
     names = {f"node{node}" for node in nodes}
-    until(f"{sorted(names)} vote", lambda: all(names <= set(voters_up(lab, node)) for node in nodes), LIMIT_S)
+    until(f"{sorted(names)} vote", lambda: all(names <= set(voters_up(lab, node)) for node in nodes), TIMEOUT_S)
 
 
 def until_status_says(lab: Lab, node: int, pattern: str) -> re.Match[str]:
@@ -57,7 +57,7 @@ def until_status_says(lab: Lab, node: int, pattern: str) -> re.Match[str]:
         return re.search(pattern, said[-1]) is not None
 
     try:
-        until(f"node{node} says: {pattern}", matches, LIMIT_S)
+        until(f"node{node} says: {pattern}", matches, TIMEOUT_S)
     finally:
         print(f"node{node}: {said[-1]}")
     return next(re.finditer(pattern, said[-1]))
@@ -71,7 +71,7 @@ def force_as_told(lab: Lab, *, asked: int, on: int) -> None:
 
     def answer(text: str) -> subprocess.CompletedProcess[str]:
         line = ("sh", "-c", 'echo "$0" | "$@"', text, *PROGRAM, *words)
-        return backends.run(lab.backend, lab.machine(on), line, limit_s=2 * LIMIT_S, capture=True)
+        return backends.run(lab.backend, lab.machine(on), line, timeout_s=2 * TIMEOUT_S, capture=True)
 
     assert "cluster_name_differs" in answer("no").stderr
     done = answer(lab.plan.name)

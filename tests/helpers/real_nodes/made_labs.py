@@ -23,7 +23,7 @@ from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.node.config.paths import FilePaths
 
-COMMAND_LIMIT_S = 60.0
+COMMAND_TIMEOUT_S = 60.0
 PROFILE = os.environ.get("QUORATE_TEST_PROFILE", "default")
 """Timings of the labs. Nodes with the profile `fast` need twice the processor time, so only the soak uses it."""
 A_PROGRAM = ("--type", "Generic Application", "--set", f"user={OWN_USER}")
@@ -109,7 +109,7 @@ def state_directory(lab: Lab, machine: str | int) -> Iterator[Path]:
 
 def quorate(lab: Lab, number: int, *words: str) -> subprocess.CompletedProcess[str]:
     """Run `quorate ...` on a node."""
-    return backends.run(lab.backend, lab.machine(number), (*PROGRAM, *words), limit_s=COMMAND_LIMIT_S, capture=True)
+    return backends.run(lab.backend, lab.machine(number), (*PROGRAM, *words), timeout_s=COMMAND_TIMEOUT_S, capture=True)
 
 
 def quorate_output(lab: Lab, number: int, *words: str) -> str:
@@ -121,7 +121,7 @@ def quorate_output(lab: Lab, number: int, *words: str) -> str:
 
 def run_long(lab: Lab, *words: str) -> str:
     """Run a command that may take minutes, such as a restore, on the first node. Return what it printed."""
-    done = backends.run(lab.backend, lab.machine(1), (*PROGRAM, *words), limit_s=600, capture=True)
+    done = backends.run(lab.backend, lab.machine(1), (*PROGRAM, *words), timeout_s=600, capture=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

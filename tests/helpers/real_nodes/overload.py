@@ -16,13 +16,13 @@ _BUSY = "import sys, time\nend = time.monotonic() + float(sys.argv[1])\nwhile ti
 
 
 @contextlib.contextmanager
-def busy_programs(count: int, limit_s: float) -> Iterator[None]:
+def busy_programs(count: int, timeout_s: float) -> Iterator[None]:
     """Run this many busy programs during this block.
 
     Each program runs in its own session, like programs that an administrator or a service manager starts. The programs
-    end by themselves after `limit_s` seconds, even if this process is killed.
+    end by themselves after `timeout_s` seconds, even if this process is killed.
     """
-    words = (sys.executable, "-I", "-S", "-c", _BUSY, str(limit_s))
+    words = (sys.executable, "-I", "-S", "-c", _BUSY, str(timeout_s))
     running: list[subprocess.Popen[bytes]] = []
     try:
         for _ in range(count):

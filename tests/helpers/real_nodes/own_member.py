@@ -13,7 +13,7 @@ from quorate.node.config.identity import load_identity, load_replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import PrefixedStore, tls_context
 
-LIMIT_S = 5.0
+TIMEOUT_S = 5.0
 
 
 def file_paths(lab: Lab, number: int) -> FilePaths:
@@ -37,7 +37,7 @@ def read_member(lab: Lab, number: int, prefixes: Sequence[str]) -> dict[str, byt
 
     async def read() -> dict[str, bytes]:
         async with member_of(lab, number) as store:
-            found = await store.read(prefixes=prefixes, timeout_s=LIMIT_S)
+            found = await store.read(prefixes=prefixes, timeout_s=TIMEOUT_S)
             return {item.key: item.value for item in found.items}
 
     return asyncio.run(read())

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from real_nodes.postgresql_replicas import LIMIT_S, Replicas, ask, at, change
+from real_nodes.postgresql_replicas import TIMEOUT_S, Replicas, ask, at, change
 
 from quorate.model.resources.database_jobs import JOB_VERB, DatabaseJob, DatabaseJobRequest, FoundData, RestoreTarget
 from quorate.model.resources.properties import PropertyValue
@@ -47,7 +47,7 @@ def separate(replica: Postgresql) -> None:
 async def job(replica: Postgresql, action: Any, **details: Any) -> DatabaseJob:
     """Run a job as the command line does, and return its result. Raise ResourceFailed."""
     request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=str(next(_NUMBERS)), action=action, **details))
-    async with asyncio.timeout(3 * LIMIT_S):
+    async with asyncio.timeout(3 * TIMEOUT_S):
         while not (state := msgspec.convert(await replica.control(JOB_VERB, request), DatabaseJob)).is_done:  # noqa: ASYNC110
             await asyncio.sleep(0.05)
     return state
@@ -69,7 +69,7 @@ async def restored(replica: Postgresql, must_reach: int | None = None, **target:
 
 async def keep_repository(primary: Postgresql) -> None:
     """Ask a primary what the resource host asks it, until it has nothing more to do for its repository."""
-    async with asyncio.timeout(3 * LIMIT_S):
+    async with asyncio.timeout(3 * TIMEOUT_S):
         while True:
             await primary.followers()
             keeper, work = primary._backups._keeper, primary._backups._work
@@ -85,7 +85,7 @@ async def archive_all(node: int) -> None:
     """Wait until a primary has archived every commit."""
     await ask(node, "SELECT pg_switch_wal()")
     waiting = "SELECT name FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while await ask(node, waiting):
             await ask(node, "SELECT pg_reload_conf(), pg_sleep(0.1)")
 
@@ -157,7 +157,7 @@ async def write(node: int, number: int, *, ends_file: bool = False) -> float:
 
 
 async def problem_with(primary: Postgresql, words: str) -> None:
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while words not in primary.details().backup_problem:
             await primary.followers()
             await asyncio.sleep(0.05)

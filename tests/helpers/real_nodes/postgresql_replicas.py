@@ -24,7 +24,7 @@ from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition
 
 PORT: Final = 20_000 + os.getpid() % 10_000  # two clones of the project can run this file at the same time
 KEY: Final = bytes(range(32))
-LIMIT_S: Final = 60.0
+TIMEOUT_S: Final = 60.0
 
 
 def postgresql(node: int, directory: Path, **properties: PropertyValue) -> Postgresql:
@@ -145,7 +145,7 @@ class Writers:
     async def more(self, rows: int = 20) -> None:
         """Wait until more rows were acknowledged."""
         wanted = len(self.acknowledged) + rows
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while len(self.acknowledged) < wanted:
                 self._more.clear()
                 await self._more.wait()
@@ -223,7 +223,7 @@ def allow_alter_system(replicas: Replicas, version: str = VERSION) -> None:
 
 async def watch_until(replica: Postgresql, node: int, statement: str, answer: str) -> None:
     """Ask a standby what the resource host asks it, until a client gets this answer from the node."""
-    async with asyncio.timeout(3 * LIMIT_S):
+    async with asyncio.timeout(3 * TIMEOUT_S):
         while answer not in await ask(node, statement):
             await replica.position()
             assert await replica.fits()

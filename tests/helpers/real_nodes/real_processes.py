@@ -14,7 +14,7 @@ from pathlib import Path
 
 from quorate.adapters.process.proc import state_of
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 """Only a failing test waits that long."""
 
 SLEEPS = (sys.executable, "-c", "import signal; signal.pause()")
@@ -23,7 +23,7 @@ SLEEPS = (sys.executable, "-c", "import signal; signal.pause()")
 
 def turn_until(selector: selectors.BaseSelector, condition: Callable[[], bool]) -> None:
     """Run callbacks of the selector until the condition is true."""
-    deadline = time.monotonic() + LIMIT_S
+    deadline = time.monotonic() + TIMEOUT_S
     while not condition():
         left = deadline - time.monotonic()
         assert left > 0, "nothing of the kind happened"

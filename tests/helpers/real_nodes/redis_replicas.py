@@ -29,7 +29,7 @@ KEY: Final = bytes(HEARTBEAT_KEY_BYTES)
 """The key of the cluster from which the authority is derived."""
 SECRETS: Final = {"password": 'it\'s a \\ : "$word"'}
 NAME = "redis" if shutil.which("redis-server") else "valkey"
-LIMIT_S: Final = 60.0
+TIMEOUT_S: Final = 60.0
 
 
 def redis(node: int, directory: Path, **properties: PropertyValue) -> Redis:
@@ -82,7 +82,7 @@ async def promote(replica: Redis, generation: int) -> None:
 
 async def order_of(replica: Redis) -> tuple[int, ...]:
     """Return the position of a replica as soon as it is known."""
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while (position := await replica.position()) is None:  # noqa: ASYNC110 - a server reports nothing
             await asyncio.sleep(0.05)
     return position.order
@@ -91,7 +91,7 @@ async def order_of(replica: Redis) -> tuple[int, ...]:
 async def follows(primary: Redis, node: str) -> None:
     """Wait until a replica has everything that the primary had when this function was called."""
     wanted = await order_of(primary)
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while (await primary.followers()).get(node, ()) < wanted:  # noqa: ASYNC110
             await asyncio.sleep(0.05)
 

@@ -68,7 +68,7 @@ class WrittenDisk:
         replication = self.machines.shown("group", "show", "files", on=asked).get("replication") or {}
         return {one["role"]: int(one["node"].removeprefix("node")) for one in replication.get("replicas", ())}
 
-    def until_protected(self, limit_s: float = 180.0) -> int:
+    def until_protected(self, timeout_s: float = 180.0) -> int:
         """Wait until the program writes, and each write is on both disks. Return the node of the primary."""
         roles = dict[str, int]()
 
@@ -78,7 +78,7 @@ class WrittenDisk:
             # A node that returns has old data, so both must agree.
             return roles.keys() == {"primary", "complete"} and roles == self.roles(2)
 
-        self.machines.until("the primary relies on its standby", is_protected, limit_s)
+        self.machines.until("the primary relies on its standby", is_protected, timeout_s)
         self.until_writing(roles["primary"])
         return roles["primary"]
 

@@ -20,7 +20,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, until
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM, Scenario
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 class Shared:
@@ -109,7 +109,7 @@ def _with_web_server() -> Iterator[Cluster]:
 def _reset_lab(lab: Lab) -> Lab:
     """Wait until every node votes, and delete the groups and failures of the last file."""
     names = [machine.name for machine in lab.plan.node_machines]
-    until("all nodes vote", lambda: _voters(lab) == names, LIMIT_S)
+    until("all nodes vote", lambda: _voters(lab) == names, TIMEOUT_S)
     Scenario(lab, print).forget_failures()
     for group in json.loads(quorate_output(lab, 1, "group", "list", "--json"))["groups"]:
         quorate_output(lab, 1, "group", "delete", "--stop", group["name"], "--yes")

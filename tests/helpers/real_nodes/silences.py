@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from real_nodes.made_labs import node_states
 from real_nodes.process_watch import can_run
-from real_nodes.under_watch import LIMIT_S, Cluster, until
+from real_nodes.under_watch import TIMEOUT_S, Cluster, until
 
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PYTHON, Scenario, group_processes
@@ -105,7 +105,7 @@ def frozen_by_a_silence(lab: Lab, pids: Collection[int], at_least_s: float = 0.0
     try:
         until("the processes are frozen", lambda: not any(map(can_run, pids)))
         yield
-        until("the silence was long enough", lambda: boot_time_s() > began_s + at_least_s, at_least_s + LIMIT_S)
+        until("the silence was long enough", lambda: boot_time_s() > began_s + at_least_s, at_least_s + TIMEOUT_S)
         assert not any(map(can_run, pids))
     finally:
         lab.heal()
@@ -122,7 +122,7 @@ def check_survivor_keeps_its_program(lab: Lab, survivor: int, lose_other: Callab
     cli("group", "start", "kept", "--wait")
     kept = int(subprocess.check_output(("pgrep", "--full", "--exact", command)))
     lose_other()
-    until("the other node is down", lambda: "down" in node_states(lab, survivor).values(), 3 * LIMIT_S)
+    until("the other node is down", lambda: "down" in node_states(lab, survivor).values(), 3 * TIMEOUT_S)
     until("the same process goes on", lambda: can_run(kept))
     cli("group", "delete", "--stop", "kept", "--yes")
 

@@ -29,8 +29,8 @@ from quorate.runtime.threads import in_thread
 
 KEYS: Final = "app/store-prober/"
 PAUSE_S: Final = 0.005
-READ_LIMIT_S: Final = 10.0
-LIMIT_S: Final = 0.25
+READ_TIMEOUT_S: Final = 10.0
+TIMEOUT_S: Final = 0.25
 """The time limit of one write, in seconds. After this time, the program tries the next write, as a service would do."""
 
 
@@ -43,7 +43,7 @@ async def write(record: Path, seconds: float) -> None:
             while boot_time_s() < until_s:
                 number += 1
                 try:
-                    await store.commit([], [Put(f"{KEYS}{record.stem}/{number}", b"")], timeout_s=LIMIT_S)
+                    await store.commit([], [Put(f"{KEYS}{record.stem}/{number}", b"")], timeout_s=TIMEOUT_S)
                 except StoreError:
                     continue
                 lines.write(f"{boot_time_s():.6f} {number}\n")
@@ -55,7 +55,7 @@ async def missing(record: Path) -> list[int]:
     prefix = f"{KEYS}{record.stem}/"
     lines = (await in_thread(record.read_text)).splitlines()  # read first: a writer may still run
     async with _store() as store:
-        snapshot = await store.read(prefixes=[prefix], timeout_s=READ_LIMIT_S)
+        snapshot = await store.read(prefixes=[prefix], timeout_s=READ_TIMEOUT_S)
     there = {int(item.key.removeprefix(prefix)) for item in snapshot.items}
     return sorted({int(line.split()[1]) for line in lines} - there)
 

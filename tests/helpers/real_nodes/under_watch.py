@@ -28,7 +28,7 @@ PREFERRED_NODE = "node2"
 """The preferred owner. The group returns to it by itself, so that every test finds it there."""
 
 LATER_GROUP = "later"
-LIMIT_S = 20.0
+TIMEOUT_S = 20.0
 
 INTERRUPTION_MS = 250.0
 """The shortest gap in the record that counts as an interruption, even without a failed probe. It is a third of the
@@ -36,17 +36,17 @@ shortest takeover, and longer than a prober waits for a processor while another 
 exactly."""
 
 
-def until(what: str, holds: Callable[[], bool], limit_s: float = LIMIT_S) -> None:
+def until(what: str, holds: Callable[[], bool], timeout_s: float = TIMEOUT_S) -> None:
     """Wait until the condition is true. Fail after the limit."""
     tick = threading.Event()
-    deadline_s = boot_time_s() + limit_s
+    deadline_s = boot_time_s() + timeout_s
     while True:
         began_s = boot_time_s()
         if holds():
             return
         now_s = boot_time_s()
         if now_s > deadline_s:
-            raise AssertionError(f"after {limit_s:.0f} s still not: {what}")
+            raise AssertionError(f"after {timeout_s:.0f} s still not: {what}")
         tick.wait(max(0.05, 2 * (now_s - began_s)))  # the checks must not use the processor time of the nodes
 
 
@@ -66,7 +66,7 @@ class Cluster:
 
     def execute(self, node: str, *words: str) -> str:
         """Execute a command on a machine. Return what it prints."""
-        done = backends.run(self.lab.backend, self.lab.machine(node), words, limit_s=20, capture=True)
+        done = backends.run(self.lab.backend, self.lab.machine(node), words, timeout_s=20, capture=True)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -168,7 +168,7 @@ class Cluster:
                     self.run_node(machine.name)
             return self._is_complete()
 
-        until("every node is up and votes", is_complete_or_start, 2 * LIMIT_S)
+        until("every node is up and votes", is_complete_or_start, 2 * TIMEOUT_S)
 
     def restore(self) -> None:
         """Remove all faults, and wait until every node votes and the group is on its preferred owner."""

@@ -28,7 +28,7 @@ from quorate.runtime.clock import boot_time_s
 
 ON_VIRTUAL_MACHINES = [pytest.mark.root, pytest.mark.needs("etcd", "qemu"), pytest.mark.soak, pytest.mark.timeout(1800)]
 """The `pytestmark` of a test file."""
-LIMIT_S = 90.0
+TIMEOUT_S = 90.0
 LOGS = Path(__file__).parents[3] / "build/virtual-logs"
 """A run takes too long to repeat it only for its logs."""
 WATCHDOG = 'watchdog = "/dev/watchdog0"'
@@ -50,17 +50,17 @@ class Machines:
         """Return the time on a clock that runs as fast as those of the machines."""
         return boot_time_s() / self.slow + qemu.skipped_s(self.lab.directory)
 
-    def until(self, what: str, holds: Callable[[], object], limit_s: float = LIMIT_S, every_s: float = 1.0) -> None:
+    def until(self, what: str, holds: Callable[[], object], timeout_s: float = TIMEOUT_S, every_s: float = 1.0) -> None:
         """Wait until the condition is true. Fail after the limit."""
-        deadline_s = self.now_s() + limit_s
+        deadline_s = self.now_s() + timeout_s
         while not holds():
-            assert self.now_s() < deadline_s, f"after {limit_s:.0f} s of the machines still not: {what}"
+            assert self.now_s() < deadline_s, f"after {timeout_s:.0f} s of the machines still not: {what}"
             next_s = self.now_s() + every_s  # the checks must not use the processor time of the nodes
             while (left_s := next_s - self.now_s()) > 0:
                 threading.Event().wait(max(left_s, 0.02))
 
     def attempt(
-        self, number: int | str, script: str, *, text: str = "", limit_s: float = LIMIT_S
+        self, number: int | str, script: str, *, text: str = "", timeout_s: float = TIMEOUT_S
     ) -> subprocess.CompletedProcess[str]:
         """Run a script with `sh -e` on a machine, or on "client". `text` is its input."""
         backend, machine = self.lab.backend, self.lab.machine(number)
@@ -70,13 +70,13 @@ class Machines:
             input=text,
             capture_output=True,
             errors="replace",
-            timeout=limit_s * self.slow,
+            timeout=timeout_s * self.slow,
             check=False,
         )
 
-    def run(self, number: int | str, script: str, *, text: str = "", limit_s: float = LIMIT_S) -> str:
+    def run(self, number: int | str, script: str, *, text: str = "", limit_s: float = TIMEOUT_S) -> str:
         """Run a script as `attempt` does. Fail if it fails, and return its output."""
-        done = self.attempt(number, script, text=text, limit_s=limit_s)
+        done = self.attempt(number, script, text=text, timeout_s=limit_s)
         assert done.returncode == 0, f"{script} on {number}: status {done.returncode}: {done.stdout}{done.stderr}"
         return done.stdout
 
@@ -84,13 +84,15 @@ class Machines:
         """Copy a file of this computer to a machine."""
         command = self.lab.backend.command(self.lab.machine(number), ("sh", "-c", f"cat >{target}"))
         with file.open("rb") as content:
-            subprocess.run(command, stdin=content, timeout=LIMIT_S * self.slow, check=True)
+            subprocess.run(command, stdin=content, timeout=TIMEOUT_S * self.slow, check=True)
 
     def try_quorate(self, *words: str, on: int = 0) -> subprocess.CompletedProcess[str]:
         """Run `quorate ...` on the client, where it is quick. It asks node `on`, or else the first node that runs."""
         endpoint = f"https://{CONTROL_NETWORK.address(on or next(filter(self.is_running, self.nodes)))}:7400"
         command = ("quorate", *words, "--endpoint", endpoint)
-        return backends.run(self.lab.backend, self.lab.machine(CLIENT), command, limit_s=300 * self.slow, capture=True)
+        return backends.run(
+            self.lab.backend, self.lab.machine(CLIENT), command, timeout_s=300 * self.slow, capture=True
+        )
 
     def quorate(self, *words: str, on: int = 0) -> str:
         """Run `quorate ...` as `try_quorate` does. Fail if it fails, and return its output."""
@@ -138,7 +140,7 @@ class Machines:
             states = [node["state"] for node in status.get("nodes", ())]
             return states == ["up"] * len(self.nodes) and len(status["store"]["voters_up"]) >= voters
 
-        self.until(f"all nodes and {voters} voters are up", lambda: all(map(is_complete, self.nodes)), 2 * LIMIT_S)
+        self.until(f"all nodes and {voters} voters are up", lambda: all(map(is_complete, self.nodes)), 2 * TIMEOUT_S)
 
     def holder(self) -> int:
         """Return the node that controls the quorum storage, or 0."""
@@ -174,7 +176,7 @@ class Machines:
 
     def until_booted_again(self, number: int, boot_id: str) -> None:
         """Wait until a machine has finished another boot than this one."""
-        self.until(f"machine {number} boots", lambda: self.boot_id(number) not in {"", boot_id}, 2 * LIMIT_S)
+        self.until(f"machine {number} boots", lambda: self.boot_id(number) not in {"", boot_id}, 2 * TIMEOUT_S)
         self.lab.virtual.wait_for_boot(self.lab.machine(number))
 
     def reboot(self, number: int) -> None:
@@ -190,7 +192,9 @@ class Machines:
             shutil.copy(self.lab.directory / machine.name / qemu.CONSOLE_LOG, directory / f"{machine.name}.console")
             with contextlib.suppress(LabError, subprocess.TimeoutExpired):
                 script = "journalctl -o short-precise; find /var/log/quorate -type f -exec tail -vn +1 {} +"
-                (directory / f"{machine.name}.log").write_text(self.attempt(machine.number, script, limit_s=10).stdout)
+                (directory / f"{machine.name}.log").write_text(
+                    self.attempt(machine.number, script, timeout_s=10).stdout
+                )
 
     def disk_file(self, number: int, disk: str = "data1") -> Path:
         """Return the file on this computer that has the bytes of /dev/disk/by-id/virtio-`disk`."""

@@ -14,7 +14,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
 from quorate.runtime.own_programs import python_module
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 class Witness:
@@ -30,7 +30,7 @@ class Witness:
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
         command = (*PROGRAM, "witness", *words)
         return subprocess.run(
-            command, env=self._environment, capture_output=True, text=True, check=False, timeout=LIMIT_S
+            command, env=self._environment, capture_output=True, text=True, check=False, timeout=TIMEOUT_S
         )
 
     def start(self) -> None:
@@ -45,7 +45,7 @@ class Witness:
         token = quorate_output(self._lab, 1, "token", "create", "--witness", "--quiet").strip()
         self.run("join", token, "--address", self.address, "--port", "7422").check_returncode()
         self.start()
-        until("the witness host waits", lambda: self.state() == "waiting", LIMIT_S)
+        until("the witness host waits", lambda: self.state() == "waiting", TIMEOUT_S)
         self.use()
 
     def use(self) -> None:
@@ -57,7 +57,7 @@ class Witness:
     def stop(self) -> None:
         if self._process is not None:
             self._process.terminate()
-            self._process.wait(LIMIT_S)
+            self._process.wait(TIMEOUT_S)
             self._process = None
 
     def processes(self) -> list[int]:

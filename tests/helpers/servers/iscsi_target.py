@@ -20,7 +20,7 @@ from quorate.adapters.scsi.commands import Answer, Status, Transport
 TARGET = "iqn.2026-11.test.quorate:disk"
 DISK_BYTES = 16 << 20
 BLOCK_BYTES = 512
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 _NORMAL_SESSION = 2
 _UNDERFLOW = 1
 _NONE, _READ, _WRITE = 0, 1, 2
@@ -224,7 +224,7 @@ def running_target(directory: Path) -> Iterator[Target]:
 
     tick = threading.Event()
     try:
-        for _ in range(round(LIMIT_S / 0.02)):
+        for _ in range(round(TIMEOUT_S / 0.02)):
             if admin("--op", "new", "--mode", "target", "--tid", "1", "-T", TARGET) == 0:
                 break
             assert daemon.poll() is None, (directory / "tgtd.log").read_text()

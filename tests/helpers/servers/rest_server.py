@@ -21,7 +21,7 @@ from quorate.files import key_names
 from quorate.node.config.paths import FilePaths
 
 ME = pwd.getpwuid(os.geteuid()).pw_name
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 SITE = {
     "name": "s", "group": "web", "type": "generic_application", "properties": {"command_line": "x", "user": "root"},
 }  # fmt: skip
@@ -38,7 +38,7 @@ class Rest:
 
     def local(self) -> httpx2.AsyncClient:
         transport = httpx2.AsyncHTTPTransport(uds=str(self.root / "service.sock"))
-        return httpx2.AsyncClient(transport=transport, base_url="http://local", timeout=LIMIT_S)
+        return httpx2.AsyncClient(transport=transport, base_url="http://local", timeout=TIMEOUT_S)
 
     def remote(self, role: str | None) -> httpx2.AsyncClient:
         """Return a client with a certificate of that role, or without a certificate if the role is None."""
@@ -47,7 +47,7 @@ class Rest:
         if role is not None:
             context.load_cert_chain(self.root / role / "client.pem", self.root / role / "client.key")
         url = f"https://127.0.0.1:{self.port}"
-        return httpx2.AsyncClient(verify=context, base_url=url, trust_env=False, timeout=LIMIT_S)
+        return httpx2.AsyncClient(verify=context, base_url=url, trust_env=False, timeout=TIMEOUT_S)
 
 
 @contextlib.asynccontextmanager
@@ -75,7 +75,7 @@ async def read_events(
 ) -> list[Any]:
     found: list[Any] = []
     headers = {"last-event-id": after} if after else {}
-    async with http.stream("GET", "/v1/events", headers=headers, params={"kinds": kinds}, timeout=LIMIT_S) as answer:
+    async with http.stream("GET", "/v1/events", headers=headers, params={"kinds": kinds}, timeout=TIMEOUT_S) as answer:
         async for line in answer.aiter_lines():
             if line.startswith(":") and ready is not None:
                 ready.set()

@@ -198,8 +198,8 @@ class SimCluster:
         """Return the records of group g9, and plan the changes of its number of copies."""
 
         def spec(copies: int) -> Put:
-            proof, limit_s = self.options.required_proof, self.suspend_limit_s("g9")
-            made = GroupSpec(id="g9", name="g9", copies=copies, required_proof=proof, suspend_limit_s=limit_s)
+            proof, timeout_s = self.options.required_proof, self.suspend_limit_s("g9")
+            made = GroupSpec(id="g9", name="g9", copies=copies, required_proof=proof, suspend_limit_s=timeout_s)
             return Put(keys.SPEC_GROUP + "g9", encode(made))
 
         def change(copies: int) -> None:

@@ -170,7 +170,7 @@ class Options(LocalValue):
         return Parts() if self.broken_rule is None else self.broken_rule.parts
 
     @property
-    def recovery_limit_s(self) -> float:
+    def recovery_timeout_s(self) -> float:
         """The time in seconds after the last fault within which all groups that can be online must be online."""
         return 1.5 * self.service_start_s + recovery_bound_s(self.slowest) + ANSWER_LIMIT_S + ROOM_S
 

@@ -146,7 +146,7 @@ def draw(
     calm_again = last + max(options.chaos.late_s, SLOW_CONFIRMATION_S)
     # A request that is executed late can still cause a takeover.
     may_end_at_s = calm_again + options.slowest.takeover_bound_s
-    return replace(options, end_s=calm_again + options.recovery_limit_s, may_end_at_s=may_end_at_s)
+    return replace(options, end_s=calm_again + options.recovery_timeout_s, may_end_at_s=may_end_at_s)
 
 
 def draw_with_storage(seed: int, *, broken_rule: BrokenRule | None = None) -> Options:
@@ -219,7 +219,7 @@ def draw_with_silences(seed: int, *, broken_rule: BrokenRule | None = None) -> O
     faults += lease_changes(chance, quiet, timings) if changes else []
     faults = sorted((*faults, Fault(quiet, "heal")), key=lambda fault: fault.at_s)
     may_end_at_s = quiet + SLOW_CONFIRMATION_S
-    end_s = quiet + 3 * options.slowest.takeover_bound_s + options.recovery_limit_s
+    end_s = quiet + 3 * options.slowest.takeover_bound_s + options.recovery_timeout_s
     return replace(
         options, faults=tuple(faults), quiet_after_s=quiet, chaos=chaos, may_end_at_s=may_end_at_s, end_s=end_s
     )

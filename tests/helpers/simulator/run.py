@@ -66,13 +66,13 @@ def judge(world: World) -> str:
     stuck = world.stuck()
     if stuck:
         return "progress: " + "; ".join(stuck)
-    limit_s = world.options.recovery_limit_s
+    timeout_s = world.options.recovery_timeout_s
     disturbed_until = world.timeline.disturbed_until
-    due_at = disturbed_until + limit_s
+    due_at = disturbed_until + timeout_s
     if due_at <= world.now and not 0.0 < world.recovered_at <= due_at:
         return (
             f"progress: the last fault ended at {disturbed_until:.3f} s, but all groups were online only at"
-            f" {world.recovered_at:.3f} s; the limit is {limit_s:.3f} s"
+            f" {world.recovered_at:.3f} s; the limit is {timeout_s:.3f} s"
         )
     if world.checker.needless:
         return "needless outage: " + "; ".join(world.checker.needless[:3])

@@ -30,7 +30,7 @@ from simulator.service_process import SimService
 RESTART_S = 0.1
 PATHS_REPORTED_S = 1.0
 """How often the sentinel reports the state of all paths, in seconds, as in `node.sentinel.path_reports`."""
-LEFTOVERS_LIMIT_S = 2.0
+LEFTOVERS_TIMEOUT_S = 2.0
 """How long a new sentinel waits for the end of leftover processes before it gives up.
 
 `node.sentinel.holdings_server` has the same limit.
@@ -162,7 +162,7 @@ class SimSentinel:
         self._channel.end()
         self.loop = None
         self._checker.acts_no_more(machine.number)
-        pause = RESTART_S if end_confirmed else RESTART_S + LEFTOVERS_LIMIT_S
+        pause = RESTART_S if end_confirmed else RESTART_S + LEFTOVERS_TIMEOUT_S
         self._media.stop_member(machine.number, self._timeline.now + pause + self._options.service_start_s)
         self._troubles.interrupt(machine.number, pause)
         self._timeline.disturb(pause)

@@ -91,20 +91,20 @@ class SimStore:
     def read(self, node: int, wanted: Sequence[str] | None, made: Made) -> None:
         """Read the keys in `wanted` from the database, or all keys if `wanted` is None."""
 
-        limit_s = self._options.timings.store_read_limit_s
+        timeout_s = self._options.timings.store_read_timeout_s
 
         def execute() -> None:
             if not self.reached_by(node):
-                self._fail(node, self._refusal_delay(limit_s), made, sure=True)
+                self._fail(node, self._refusal_delay(timeout_s), made, sure=True)
                 return
             snapshot = self._engine.read(prefixes=[""]) if wanted is None else self._engine.read(keys=wanted)
-            self._answer(node, snapshot, made, limit_s)
+            self._answer(node, snapshot, made, timeout_s)
             if self.read_script is not None:
                 self.read_script(node)
 
-        wait_s = self._queue(node, [limit_s] * (MAX_READ_ATTEMPTS - 1))
-        if wait_s > MAX_READ_ATTEMPTS * limit_s:
-            self._fail(node, MAX_READ_ATTEMPTS * limit_s, made, sure=True)
+        wait_s = self._queue(node, [timeout_s] * (MAX_READ_ATTEMPTS - 1))
+        if wait_s > MAX_READ_ATTEMPTS * timeout_s:
+            self._fail(node, MAX_READ_ATTEMPTS * timeout_s, made, sure=True)
         else:
             self._later(node, wait_s + self._delay(), execute)
 
@@ -127,11 +127,11 @@ class SimStore:
 
         The answer may be lost, and the transaction may be executed after its caller gave up (rule 8).
         """
-        limit_s = patience * self._options.timings.store_commit_limit_s
+        timeout_s = patience * self._options.timings.store_commit_timeout_s
         late = self._timeline.chance.random() < self._chaos().executed_late
         fate = self.commit_script(node, writes) if self.commit_script is not None else ""
         if fate == "never":
-            self._fail(node, limit_s, made)
+            self._fail(node, timeout_s, made)
             return
 
         def execute() -> None:
@@ -139,14 +139,14 @@ class SimStore:
                 sure = self._timeline.chance.random() < 0.5
                 if not sure:
                     self._execute_late(guards, writes)
-                self._fail(node, self._refusal_delay(limit_s), made, sure=sure)
+                self._fail(node, self._refusal_delay(timeout_s), made, sure=sure)
                 return
             result = self.execute(guards, writes)
             if fate == "slow":
-                self._troubles.interrupt(node, limit_s)
-                self._later(node, limit_s, lambda: made(result, sure=True))
+                self._troubles.interrupt(node, timeout_s)
+                self._later(node, timeout_s, lambda: made(result, sure=True))
             else:
-                self._answer(node, result, made, limit_s)
+                self._answer(node, result, made, timeout_s)
 
         def execute_without_answer() -> None:
             if self.reached_by(node):
@@ -155,14 +155,14 @@ class SimStore:
         if late or fate == "late":
             self._timeline.counts[(8, "executed late")] += 1
             self._execute_late(guards, writes, surely=fate == "late")
-            self._fail(node, limit_s, made)
-        elif (wait_s := self._queue(node, [part * limit_s for part in COPY_AFTER if writes])) > limit_s:
+            self._fail(node, timeout_s, made)
+        elif (wait_s := self._queue(node, [part * timeout_s for part in COPY_AFTER if writes])) > timeout_s:
             self._timeline.at(self._timeline.now + wait_s, execute_without_answer)
-            self._fail(node, limit_s, made)
+            self._fail(node, timeout_s, made)
         else:
             self._later(node, wait_s + self._delay(), execute)
 
-    def _refusal_delay(self, limit_s: float) -> float:
+    def _refusal_delay(self, timeout_s: float) -> float:
         """Return the time in seconds until a request to the database fails.
 
         A request to a leader that died is lost, so its caller waits for the whole time limit. As soon as the members
@@ -170,7 +170,7 @@ class SimStore:
         """
         if self._media.knows_no_leader(self._timeline.now):
             return self._timeline.chance.uniform(1.0, 2.0) * REFUSAL_PAUSE_S
-        return limit_s
+        return timeout_s
 
     def _later(self, node: int, delay: float, action: Callable[[], None]) -> None:
         self._machines[node].after(delay, action)
@@ -183,10 +183,10 @@ class SimStore:
         self._troubles.interrupt(node, delay)
         self._later(node, delay, lambda: made(None, sure=sure))
 
-    def _answer(self, node: int, result: Snapshot | Committed, made: Made, limit_s: float) -> None:
+    def _answer(self, node: int, result: Snapshot | Committed, made: Made, timeout_s: float) -> None:
         if self._timeline.chance.random() < self._chaos().answer_lost:
             self._timeline.counts[(8, "answer lost")] += 1
-            self._fail(node, limit_s, made)
+            self._fail(node, timeout_s, made)
         else:
             delay = self._delay() + self.answer_delay.get(node, 0.0)
             if node in self.answer_delay:

@@ -22,9 +22,9 @@ class MemoryAgents(MutableState, dict=True):  # tests replace methods
         """Return True if a fence agent with this name is installed."""
         return agent in self.installed
 
-    async def call(self, agent: str, inputs: Mapping[str, str], limit_s: float) -> AgentAnswer:
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentAnswer:
         """Carry out the action on the plug in memory, or return the next answer that a test has set."""
-        del limit_s
+        del timeout_s
         self.calls.append(dict(inputs))
         plug = inputs.get("plug", "")
         if not self.has(agent):

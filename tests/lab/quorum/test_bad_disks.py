@@ -31,7 +31,7 @@ SIZE_MIB = 176
 VALUE = b"x" * 200_000
 WRITES = 24
 """Together these values need more room than the database file has left when the disk is full."""
-LIMIT_S = 30.0
+TIMEOUT_S = 30.0
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,7 @@ def lab() -> Iterator[Lab]:
                 mount("-t", "tmpfs", "-o", f"size={SIZE_MIB}m", "quorate-test", str(disk(made)))
             recipe.run(machine)
         try:
-            until("all vote", lambda: len(status(made, 1)["store"]["voters_up"]) == 3, LIMIT_S)
+            until("all vote", lambda: len(status(made, 1)["store"]["voters_up"]) == 3, TIMEOUT_S)
             yield made
         finally:
             for machine in made.plan.node_machines:
@@ -68,7 +68,7 @@ def mount(*words: str) -> None:
 
 def status(lab: Lab, number: int) -> dict[str, Any]:
     words = (*PROGRAM, "status", "--json")
-    done = backends.run(lab.backend, lab.machine(number), words, limit_s=LIMIT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(number), words, timeout_s=TIMEOUT_S, capture=True)
     empty = {"store": {"voters_up": []}, "problems": []}
     return json.loads(done.stdout) if done.returncode == 0 else empty
 
@@ -96,8 +96,8 @@ def access(lab: Lab, number: int, *, write: str = "") -> list[str]:
 
 def whole_again(lab: Lab, acknowledged: list[str]) -> None:
     """Check that the member of node3 answers, votes, and has every acknowledged key."""
-    until("nothing is wrong with it any more", lambda: fault(lab, 1) == "", LIMIT_S)
-    until("all vote", lambda: len(status(lab, 1)["store"]["voters_up"]) == 3, LIMIT_S)
+    until("nothing is wrong with it any more", lambda: fault(lab, 1) == "", TIMEOUT_S)
+    until("all vote", lambda: len(status(lab, 1)["store"]["voters_up"]) == 3, TIMEOUT_S)
     check_nothing_lost(set(acknowledged) - set(access(lab, 3)))
     assert [node["state"] for node in status(lab, 1)["nodes"]] == ["up", "up", "up"]
 
@@ -106,7 +106,7 @@ def test_full_disk_is_reported_and_the_member_returns_when_there_is_room(lab: La
     filler = disk(lab) / "filler"
     subprocess.run(["dd", "if=/dev/zero", f"of={filler}", "bs=1M"], check=False, capture_output=True)
     acknowledged = access(lab, 1, write="full")
-    until("every node names the full disk", lambda: all("no space left" in fault(lab, n) for n in (1, 2, 3)), LIMIT_S)
+    until("every node names the full disk", lambda: all("no space left" in fault(lab, n) for n in (1, 2, 3)), TIMEOUT_S)
     assert status(lab, 1)["store"]["further_losses"] == 0
     filler.unlink()
     whole_again(lab, acknowledged)
@@ -121,8 +121,8 @@ def test_read_only_disk_is_reported_and_the_member_returns_when_it_is_writable(l
             == 0
         )
 
-    until("it is read-only", unwritable, LIMIT_S)
+    until("it is read-only", unwritable, TIMEOUT_S)
     acknowledged = access(lab, 1, write="unwritable")
-    until("every node names it", lambda: all("read-only file system" in fault(lab, n) for n in (1, 2, 3)), LIMIT_S)
+    until("every node names it", lambda: all("read-only file system" in fault(lab, n) for n in (1, 2, 3)), TIMEOUT_S)
     mount("-o", "remount,rw", str(disk(lab)))
     whole_again(lab, acknowledged)

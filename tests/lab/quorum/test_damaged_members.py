@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost
-from real_nodes.forcing import LIMIT_S, force_as_told, start, until_status_says, until_voting
+from real_nodes.forcing import TIMEOUT_S, force_as_told, start, until_status_says, until_voting
 from real_nodes.made_labs import group_names, on_loopback, quorate_output, shown
 from real_nodes.own_member import file_paths
 from real_nodes.under_watch import Cluster, until
@@ -49,8 +49,8 @@ def test_damaged_member_of_two_voters_is_rebuilt_and_no_lease_ends() -> None:
         lab.freeze(2, "etcd")
         os.truncate(data_file(data_of(lab, 2)), 8192)
         lab.kill(2, ["etcd"])
-        until("the damaged data are set aside", lambda: bool(archived_directories(data_of(lab, 2))), LIMIT_S)
-        until("changes work", lambda: bool(shown(lab, "group", "set", "kept", "description=x")), LIMIT_S)
+        until("the damaged data are set aside", lambda: bool(archived_directories(data_of(lab, 2))), TIMEOUT_S)
+        until("changes work", lambda: bool(shown(lab, "group", "set", "kept", "description=x")), TIMEOUT_S)
         check_all_have(lab, "kept", 1, 2)
         quorate_output(lab, 1, "node", "rebuild-member", "node1", "--force", "--wait")
         check_all_have(lab, "kept", 1, 2)
@@ -74,7 +74,7 @@ def test_member_whose_files_were_copied_while_it_ran_skips_no_change(nodes: tupl
         quorate_output(lab, 1, "group", "create", "kept")
         written = last_entry(data)
         quorate_output(lab, 1, "group", "create", "later")
-        until("the data file has the change", lambda: read_applied_entry(data) >= written, LIMIT_S)
+        until("the data file has the change", lambda: read_applied_entry(data) >= written, TIMEOUT_S)
         for node in nodes:
             lab.power_off(node)
             file_paths(lab, node).seen_logs.unlink(missing_ok=True)  # no node has noted the newest entries
@@ -101,7 +101,7 @@ def test_quorum_is_forced_if_both_the_older_and_the_newer_member_are_kept_down(t
         until(
             "node2 has seen more",
             lambda: 1 in load_seen(seen) and load_seen(seen)[1].last_entry > last_entry(copy),
-            LIMIT_S,
+            TIMEOUT_S,
         )
         lab.power_off(1)
         lab.power_off(2)

@@ -25,7 +25,7 @@ def three(three_machines: Cluster) -> Scenario:
 def start(scenario: Scenario, *words: str) -> tuple[int, str]:
     """Run `cluster start` on node1; return its exit status and its standard error."""
     line = (*PROGRAM, "cluster", "start", *words)
-    done = backends.run(scenario.lab.backend, scenario.lab.machine(1), line, limit_s=90.0, capture=True)
+    done = backends.run(scenario.lab.backend, scenario.lab.machine(1), line, timeout_s=90.0, capture=True)
     return done.returncode, done.stderr
 
 

@@ -15,7 +15,7 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = [pytest.mark.etcd, pytest.mark.needs("azurite")]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 DONE, EXISTS = 0, 2
 """Exit statuses of `group create`. The group exists if an earlier attempt with an unknown outcome has made it."""
 
@@ -73,16 +73,16 @@ def test_invalid_light_witness_settings_are_refused_and_change_nothing(lab: Lab,
 @pytest.mark.shows("light_witness")
 def test_one_node_starts_alone_when_the_record_in_the_bucket_allows_it(beside_a_bucket: Lab) -> None:
     lab = beside_a_bucket
-    until("node2 knows the witness, too", lambda: margin(lab, 2) == (2, 1), LIMIT_S)
+    until("node2 knows the witness, too", lambda: margin(lab, 2) == (2, 1), TIMEOUT_S)
     for node in (1, 2):
         lab.power_off(node)
     lab.power_on(2, PROGRAM)  # the record names both: the first one to start may go on alone
-    until("node2 goes on alone", lambda: margin(lab, 2) == (1, 0), LIMIT_S)
+    until("node2 goes on alone", lambda: margin(lab, 2) == (1, 0), TIMEOUT_S)
     until(
-        "it writes", lambda: quorate(lab, 2, "group", "create", "written-alone").returncode in {DONE, EXISTS}, LIMIT_S
+        "it writes", lambda: quorate(lab, 2, "group", "create", "written-alone").returncode in {DONE, EXISTS}, TIMEOUT_S
     )
     lab.power_on(1, PROGRAM)
-    until("either may continue alone", lambda: margin(lab, 1) == (2, 1), LIMIT_S)
+    until("either may continue alone", lambda: margin(lab, 1) == (2, 1), TIMEOUT_S)
     assert "written-alone" in quorate_output(lab, 1, "group", "list")
 
 
@@ -91,7 +91,7 @@ def test_light_witness_can_move_to_another_object_store_while_nodes_run(
     beside_a_bucket: Lab, servers: ObjectServers
 ) -> None:
     lab = beside_a_bucket
-    until("node2 knows it, too", lambda: margin(lab, 2) == (2, 1), LIMIT_S)
+    until("node2 knows it, too", lambda: margin(lab, 2) == (2, 1), TIMEOUT_S)
     address = servers.address("azure", "c")
     in_use = quorate(lab, 2, "quorum", "set", "light_witness", "--azure", address)
     assert (in_use.returncode, "quorum_storage_in_use" in in_use.stderr) == (2, True), in_use.stderr

@@ -28,7 +28,7 @@ from quorate.lab.shared_disks import SharedDisks, path
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300), pytest.mark.needs("iscsi", "procps")]
 
-LIMIT_S = 90.0
+TIMEOUT_S = 90.0
 DISK = "quorum"
 
 
@@ -42,7 +42,7 @@ class Cluster:
             self.disks.attach(number)
 
     def run(self, number: int, *words: str) -> str:
-        done = backends.run(self.lab.backend, self.lab.machine(number), words, limit_s=LIMIT_S, capture=True)
+        done = backends.run(self.lab.backend, self.lab.machine(number), words, timeout_s=TIMEOUT_S, capture=True)
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
@@ -63,7 +63,7 @@ class Cluster:
             status = shown(self.lab, "status", on=on)
             return bool(status) and not status["problems"] and len(status["store"]["voters_up"]) == 3
 
-        until("all three vote", lambda: is_healthy(1) and is_healthy(2), LIMIT_S)
+        until("all three vote", lambda: is_healthy(1) and is_healthy(2), TIMEOUT_S)
 
 
 @pytest.fixture(scope="module")
@@ -94,8 +94,8 @@ def test_holder_keeps_the_disk_while_the_keys_are_replaced(cluster: Cluster) -> 
 def test_killed_storage_process_leaves_no_mount(cluster: Cluster) -> None:
     holder = cluster.holder()
     cluster.run(holder, "kill", f"-{signal.SIGKILL}", str(cluster.process(holder, "quorum.storage_process")))
-    until("the disk is unmounted", lambda: holder not in cluster.mounted_on(), LIMIT_S)
-    until("one node has the disk again", lambda: cluster.mounted_on() == [cluster.holder()], LIMIT_S)
+    until("the disk is unmounted", lambda: holder not in cluster.mounted_on(), TIMEOUT_S)
+    until("one node has the disk again", lambda: cluster.mounted_on() == [cluster.holder()], TIMEOUT_S)
     cluster.wait_for_all_votes()
 
 
@@ -104,7 +104,7 @@ def test_survivor_goes_on_with_the_newest_data_after_a_power_loss_of_the_holder(
     holder = cluster.holder()
     other = 3 - holder
     check_survivor_keeps_its_program(cluster.lab, other, lambda: cluster.disks.power_off(holder))
-    until("the other node has the disk", lambda: cluster.holder(on=other) == other, LIMIT_S)
+    until("the other node has the disk", lambda: cluster.holder(on=other) == other, TIMEOUT_S)
     quorate_output(cluster.lab, other, "group", "create", "written-while-away")
     cluster.disks.power_off(other)
     cluster.lab.power_on(holder, PROGRAM)
@@ -112,7 +112,7 @@ def test_survivor_goes_on_with_the_newest_data_after_a_power_loss_of_the_holder(
     until(
         "the change is there",
         lambda: "written-while-away" in str(shown(cluster.lab, "group", "list", on=holder)),
-        LIMIT_S,
+        TIMEOUT_S,
     )
     cluster.lab.power_on(other, PROGRAM)
     cluster.disks.attach(other)
@@ -135,17 +135,19 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
         done = quorate(cluster.lab, holder, "status")
         return " ".join((done.stdout + done.stderr).split())
 
-    until("the status says so", lambda: "the data of the quorum resource are missing" in status(), LIMIT_S)
+    until("the status says so", lambda: "the data of the quorum resource are missing" in status(), TIMEOUT_S)
     cluster.lab.power_on(3 - holder, PROGRAM)
     cluster.disks.attach(3 - holder)
     members = ("pgrep", "--full", "data-dir.*/proc/self/fd")
     until(
         "a new member runs on the disk",
         lambda: any(
-            backends.run(cluster.lab.backend, cluster.lab.machine(on), members, limit_s=LIMIT_S, capture=True).stdout
+            backends.run(
+                cluster.lab.backend, cluster.lab.machine(on), members, timeout_s=TIMEOUT_S, capture=True
+            ).stdout
             for on in (1, 2)
         ),
-        LIMIT_S,
+        TIMEOUT_S,
     )
     cluster.wait_for_all_votes()
 
@@ -159,11 +161,11 @@ def test_other_node_takes_the_disk_and_goes_on_alone_if_only_the_disk_votes(clus
     holder = cluster.holder()
     other = 3 - holder
     cluster.disks.power_off(holder)
-    until("the other node has the disk", lambda: cluster.holder(on=other) == other, LIMIT_S)
+    until("the other node has the disk", lambda: cluster.holder(on=other) == other, TIMEOUT_S)
     quorate_output(lab, other, "group", "create", "written-alone")
     check_nothing_lost({"only-on-the-disk"} - group_names(shown(lab, "group", "list", on=other)))
     # Otherwise the next test could take the node for one that has already returned.
-    until("the loss is recorded", lambda: node_states(lab, on=other).get(f"node{holder}") == "down", LIMIT_S)
+    until("the loss is recorded", lambda: node_states(lab, on=other).get(f"node{holder}") == "down", TIMEOUT_S)
 
 
 @pytest.mark.soak
@@ -172,7 +174,7 @@ def test_disk_that_the_cluster_no_longer_uses_has_no_mount_and_no_reservation(cl
         if not cluster.lab.backend.is_on(machine):
             cluster.lab.power_on(machine.name, PROGRAM)
             cluster.disks.attach(machine.name)
-    until("both nodes are up", lambda: node_states(cluster.lab) == {"node1": "up", "node2": "up"}, LIMIT_S)
+    until("both nodes are up", lambda: node_states(cluster.lab) == {"node1": "up", "node2": "up"}, TIMEOUT_S)
     quorate_output(cluster.lab, 1, "quorum", "set", "node_majority", "--wait")
-    until("the reservation is gone", lambda: Reservations(cluster.observer).reservation().key == 0, LIMIT_S)
+    until("the reservation is gone", lambda: Reservations(cluster.observer).reservation().key == 0, TIMEOUT_S)
     assert cluster.mounted_on() == []

@@ -9,7 +9,7 @@ import contextlib
 
 import pytest
 from promises import check_nothing_lost
-from real_nodes.forcing import LIMIT_S, force_as_told, shut_down, start, stop_node, until_status_says, until_voting
+from real_nodes.forcing import TIMEOUT_S, force_as_told, shut_down, start, stop_node, until_status_says, until_voting
 from real_nodes.made_labs import group_names, namespaced, on_loopback, quorate_output, seen_from_here, shown
 from real_nodes.under_watch import Cluster, until
 from real_nodes.witness_hosts import Witness
@@ -38,7 +38,7 @@ def check_changes(lab: Lab, node: int, *authors: int) -> None:
 
 
 def until_served(cluster: Cluster, *nodes: str) -> None:
-    until("the group runs", lambda: any(map(cluster.is_active_on, nodes)), LIMIT_S)
+    until("the group runs", lambda: any(map(cluster.is_active_on, nodes)), TIMEOUT_S)
     cluster.scenario.record_path.unlink(missing_ok=True)
     with probing(cluster.lab, TARGET, cluster.scenario.record_path):
         cluster.until_answering(*nodes)
@@ -51,8 +51,8 @@ def test_two_of_three_go_on_with_the_newest_data_and_the_last_voter_rejoins() ->
         change_and_shut_down(lab, 1, 2)
         three.cli(3, "group", "create", "by-3")
         copy = seen_from_here(lab, 3) / "copy.tar"
-        until("node3 has a local copy", copy.exists, LIMIT_S)
-        until("node3 has copied it", lambda: "by-3" in str(read_archive(copy.read_bytes(), "").entries), LIMIT_S)
+        until("node3 has a local copy", copy.exists, TIMEOUT_S)
+        until("node3 has copied it", lambda: "by-3" in str(read_archive(copy.read_bytes(), "").entries), TIMEOUT_S)
         shut_down(lab, 3)
         start(lab, 1, 2)
         until_status_says(lab, 2, "waits for node3, which had the only vote")
@@ -91,7 +91,7 @@ def test_first_of_three_goes_on_alone_and_the_last_voter_returns_behind_a_partit
         assert not cluster.is_active_on("node3")
         stop_node(lab, 3)
         cluster.run_node("node3")  # against the warning: it cannot tell a partition from nodes that are off
-        until("node3 runs the group, too", lambda: cluster.is_active_on("node3"), LIMIT_S)
+        until("node3 runs the group, too", lambda: cluster.is_active_on("node3"), TIMEOUT_S)
         lab.heal()
         cluster.until_ended("node3")
         until_voting(lab, 1, 2, 3)

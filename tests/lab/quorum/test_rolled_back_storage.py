@@ -32,7 +32,7 @@ def codes(scenario: Scenario, node: int) -> dict[str, str]:
         scenario.lab.backend,
         scenario.lab.machine(node),
         (*PROGRAM, "status", "--json"),
-        limit_s=30.0,
+        timeout_s=30.0,
         capture=True,
     )
     shown = json.loads(done.stdout) if done.returncode == 0 else {}

@@ -20,16 +20,16 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 WRITES = 100
 
 
 def lose_power_during_writes(lab: Lab, *nodes: int) -> Path:
     """Switch nodes off while a client on the last of them writes, and on again. Return the record of the client."""
     record = lab.directory / f"lost-{'-'.join(map(str, nodes))}"
-    words = (sys.executable, store_prober.__file__, str(record), str(10 * LIMIT_S))
+    words = (sys.executable, store_prober.__file__, str(record), str(10 * TIMEOUT_S))
     backends.start(lab.backend, lab.machine(nodes[-1]), words, record.with_suffix(".log"))
-    until("the client writes", lambda: record.exists() and record.read_text().count("\n") > WRITES, LIMIT_S)
+    until("the client writes", lambda: record.exists() and record.read_text().count("\n") > WRITES, TIMEOUT_S)
     for node in nodes:
         lab.power_off(node)
     for node in nodes:
@@ -42,11 +42,11 @@ def missing(lab: Lab, record: Path) -> list[str]:
     words, found = (sys.executable, store_prober.__file__, str(record), "missing"), list[str]()
 
     def is_answered() -> bool:
-        done = backends.run(lab.backend, lab.machine(1), words, limit_s=LIMIT_S, capture=True)
+        done = backends.run(lab.backend, lab.machine(1), words, timeout_s=TIMEOUT_S, capture=True)
         found[:] = done.stdout.split()
         return done.returncode == 0
 
-    until("the database answers", is_answered, LIMIT_S)
+    until("the database answers", is_answered, TIMEOUT_S)
     return found
 
 
@@ -55,7 +55,7 @@ def test_every_acknowledged_write_survives_a_power_loss_of_one_and_of_all_nodes(
         scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         for nodes in ((1, 2, 3), (1,), (2,), (3,)):
             check_nothing_lost(missing(scenario.lab, lose_power_during_writes(scenario.lab, *nodes)))
-            until("all nodes vote", lambda: scenario.all_vote(3), LIMIT_S)
+            until("all nodes vote", lambda: scenario.all_vote(3), TIMEOUT_S)
 
 
 def test_checker_notices_a_database_that_does_not_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -17,7 +17,7 @@ from quorate.lab.scenario import PROGRAM
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @pytest.fixture(scope="module")
@@ -34,7 +34,7 @@ def lab() -> Iterator[Lab]:
         recipe.share_record(first)
         recipe.join(third, recipe.token(first))
         recipe.run(third)
-        until("three are up", lambda: up(made) == ["node1", "node2", "node3"], LIMIT_S)
+        until("three are up", lambda: up(made) == ["node1", "node2", "node3"], TIMEOUT_S)
         yield made
 
 
@@ -54,7 +54,7 @@ def voting(lab: Lab) -> list[str]:
 
 def either(lab: Lab, *names: str) -> None:
     """Wait until these two nodes vote and either of them may go on alone."""
-    until(f"{names} vote", lambda: voting(lab) == [*names] and quorum(lab)["further_losses"] == 1, LIMIT_S)
+    until(f"{names} vote", lambda: voting(lab) == [*names] and quorum(lab)["further_losses"] == 1, TIMEOUT_S)
 
 
 @pytest.mark.soak
@@ -71,7 +71,7 @@ def test_third_node_replaces_a_stopped_voter_and_keeps_the_vote(lab: Lab) -> Non
     quorate_output(lab, 1, "node", "stop", "node2", "--wait")
     either(lab, "node1", "node3")
     lab.recipe(lambda _: None, PROGRAM).run(lab.machine(2))
-    until("node2 is up", lambda: "node2" in up(lab), LIMIT_S)
+    until("node2 is up", lambda: "node2" in up(lab), TIMEOUT_S)
     either(lab, "node1", "node3")
 
 
@@ -89,10 +89,10 @@ def test_last_node_with_a_light_witness_can_restart_alone(lab: Lab) -> None:
         quorate_output(lab, 1, "node", "evict", "node3", "--wait")
     either(lab, "node1", "node2")
     quorate_output(lab, 1, "node", "evict", "node2", "--wait")
-    until("node1 votes alone", lambda: voting(lab) == ["node1"], LIMIT_S)
+    until("node1 votes alone", lambda: voting(lab) == ["node1"], TIMEOUT_S)
     assert (quorum(lab)["holder"], quorum(lab)["further_losses"]) == ("node1", 0)
     assert "last_node" in quorate(lab, 1, "node", "evict", "node1", "--force").stderr
     lab.power_off(1)
     lab.power_on(1, PROGRAM)
-    until("node1 votes alone again", lambda: voting(lab) == ["node1"] and up(lab) == ["node1"], LIMIT_S)
+    until("node1 votes alone again", lambda: voting(lab) == ["node1"] and up(lab) == ["node1"], TIMEOUT_S)
     quorate_output(lab, 1, "group", "create", "after")

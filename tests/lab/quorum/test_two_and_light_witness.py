@@ -74,7 +74,7 @@ def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, co
 def lost(scenario: Scenario, machine: str, path: str) -> str:
     """Return the numbers of acknowledged writes that the database lacks."""
     line = python_module("real_nodes.store_prober", path, "missing")
-    done = backends.run(scenario.lab.backend, scenario.lab.machine(machine), line, limit_s=30.0, capture=True)
+    done = backends.run(scenario.lab.backend, scenario.lab.machine(machine), line, timeout_s=30.0, capture=True)
     assert done.returncode == 0, done.stderr
     return done.stdout.strip()
 

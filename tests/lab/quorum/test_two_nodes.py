@@ -66,7 +66,7 @@ def up(scenario: Scenario) -> set[str]:
 
 def refused(scenario: Scenario, *words: str) -> str:
     """Run a command that must be refused; return its error output."""
-    done = backends.run(scenario.lab.backend, scenario.lab.machine(1), (*PROGRAM, *words), limit_s=30.0, capture=True)
+    done = backends.run(scenario.lab.backend, scenario.lab.machine(1), (*PROGRAM, *words), timeout_s=30.0, capture=True)
     assert done.returncode == 2, done.stderr
     return done.stderr
 
@@ -195,7 +195,7 @@ def freezing(two: Scenario, tmp_path: Path) -> Iterator[Callable[[str], str]]:
     try:
         for node in (1, 2):
             words = ("mount", device, SHARED_POINT)
-            done = backends.run(two.lab.backend, two.lab.machine(node), words, limit_s=10.0, capture=True)
+            done = backends.run(two.lab.backend, two.lab.machine(node), words, timeout_s=10.0, capture=True)
             assert done.returncode == 0, done.stderr
         two.until("all three vote", lambda: two.all_vote(3), 30.0)
         yield lambda how: execute("fsfreeze", how, str(shared))

@@ -25,7 +25,7 @@ from quorate.runtime.process_setup import NICE
 
 pytestmark = pytest.mark.etcd
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 @pytest.fixture(scope="module")
@@ -65,9 +65,9 @@ def test_a_machine_joins_as_a_witness_and_votes(lab: Lab, witness: Witness) -> N
     kept = {path.name for path in (witness.directory / "pki").iterdir()}
     assert kept == {"node.pem", "node.key", "node-ca.pem"}, "no secret of the cluster"
     witness.start()
-    until("it waits", lambda: witness.state() == "waiting", LIMIT_S)
+    until("it waits", lambda: witness.state() == "waiting", TIMEOUT_S)
     quorate_output(lab, 1, "quorum", "set", "node_and_disk_majority", "--witness", where, "--wait", "--timeout", "40")
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     assert "witness_not_alone" in quorate(lab, 1, "quorum", "set", "disk_only").stderr
     quorum = shown(lab, "quorum", "show", on=2)
     assert (quorum["type"], quorum["further_losses"]) == (2, 1)
@@ -85,24 +85,24 @@ def test_a_witness_gets_new_keys_when_they_are_replaced(lab: Lab, witness: Witne
     quorate_output(lab, 1, "cluster", "replace-keys", "--wait", "--timeout", "60")
     nodes = lab.directory / "node1/root/var/lib/quorate/pki/node-ca.pem"
     own = witness.directory / "pki/node-ca.pem"
-    until("the witness has the same keys as the nodes", lambda: own.read_text() == nodes.read_text(), LIMIT_S)
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("the witness has the same keys as the nodes", lambda: own.read_text() == nodes.read_text(), TIMEOUT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
 
 
 @pytest.mark.shows("witness")
 @pytest.mark.conformance("QU-03", "QU-04", "QU-29")
 def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witness: Witness) -> None:
     lab.power_off(2)
-    until("node2 is missed", lambda: voters(lab) == ["node1", "witness host"], LIMIT_S)
+    until("node2 is missed", lambda: voters(lab) == ["node1", "witness host"], TIMEOUT_S)
     quorate_output(lab, 1, "group", "create", "written-while-away")
     lab.power_off(1)
     witness.stop()
     witness.start()  # no node can say if its disk is new
     lab.power_on(2, PROGRAM)  # node2 has old data, and reaches only the witness
-    until("node2 forms", lambda: voters(lab, 2) == ["node2", "witness host"], LIMIT_S)
+    until("node2 forms", lambda: voters(lab, 2) == ["node2", "witness host"], TIMEOUT_S)
     check_nothing_lost({"written-while-away"} - group_names(shown(lab, "group", "list", on=2)))
     lab.power_on(1, PROGRAM)
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     quorate_output(lab, 1, "group", "delete", "written-while-away")
 
 
@@ -111,17 +111,17 @@ def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witn
 def test_loss_of_the_idle_node_restarts_nothing_on_the_other(lab: Lab, witness: Witness) -> None:
     check_survivor_keeps_its_program(lab, 1, lambda: lab.power_off(2))
     lab.power_on(2, PROGRAM)
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
 
 
 @pytest.mark.soak
 def test_witness_that_lost_its_data_gets_a_new_member_and_votes_again(lab: Lab, witness: Witness) -> None:
     witness.stop()
-    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
+    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], TIMEOUT_S)
     previous = next((witness.directory / "members").iterdir()).name
     shutil.rmtree(witness.directory / "members")
     witness.start()
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     assert [path.name for path in (witness.directory / "members").iterdir()] != [previous]
 
 
@@ -134,8 +134,8 @@ def test_witness_that_stopped_before_its_new_member_had_data_gets_another_member
     previous.mkdir(mode=0o700)
     began_s = boot_time_s()
     witness.start()
-    until("it has a new member", lambda: not previous.exists(), LIMIT_S)
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("it has a new member", lambda: not previous.exists(), TIMEOUT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     steps = [entry.fields for entry in failover_phases.read(lab.directory, began_s) if entry.event == "votes"]
     removed = {step["detail"] for step in steps if step.get("step") == "Remove"}
     assert len(removed) == 1, "the report about the former member must not cost the new one its place"
@@ -145,19 +145,19 @@ def test_witness_that_stopped_before_its_new_member_had_data_gets_another_member
 def test_witness_with_a_disk_from_before_its_present_member_gets_a_new_member(lab: Lab, witness: Witness) -> None:
     """The disk has a member that the cluster has removed, and knows nothing of the member that the cluster lists."""
     witness.stop()
-    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
+    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], TIMEOUT_S)
     snapshot = shutil.copytree(witness.root, witness.root.with_name("snapshot"))
     shutil.rmtree(witness.directory / "members")
     witness.start()
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     witness.stop()
-    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
+    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], TIMEOUT_S)
     shutil.rmtree(witness.root)
     snapshot.rename(witness.root)
     (removed,) = (path for path in (witness.directory / "members").iterdir() if not path.suffix)
     witness.start()
-    until("it has a new member", lambda: not removed.exists(), LIMIT_S)
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("it has a new member", lambda: not removed.exists(), TIMEOUT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
 
 
 @pytest.mark.soak
@@ -167,17 +167,17 @@ def test_witness_with_an_older_disk_does_not_vote_and_gets_a_new_member(lab: Lab
     snapshot = witness.root.with_name("snapshot")
     shutil.copytree(witness.root, snapshot)
     witness.start()
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     seen = lab.directory / "node1/root/var/lib/quorate/seen-witness.json"
     before = seen.read_bytes()
-    until("node1 hears of newer data", lambda: seen.read_bytes() != before, LIMIT_S)
+    until("node1 hears of newer data", lambda: seen.read_bytes() != before, TIMEOUT_S)
     witness.stop()
     shutil.rmtree(witness.root)
     snapshot.rename(witness.root)
     (older,) = (path.name for path in (witness.directory / "members").iterdir() if not path.suffix)
     witness.start()
-    until("it has a new member", lambda: not (witness.directory / "members" / older).exists(), LIMIT_S)
-    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    until("it has a new member", lambda: not (witness.directory / "members" / older).exists(), TIMEOUT_S)
+    until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     log = (lab.directory / "witness.log").read_text()
     assert f"etcd member {older} does not run: its disk is older" in log
     assert f"etcd member {older} is running" not in log.rpartition("the witness host is running")[2]
@@ -185,7 +185,7 @@ def test_witness_with_an_older_disk_does_not_vote_and_gets_a_new_member(lab: Lab
 
 def test_witness_can_leave_when_the_cluster_no_longer_counts_its_vote(lab: Lab, witness: Witness) -> None:
     quorate_output(lab, 1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
-    until("its member has ended", lambda: witness.state() == "waiting", LIMIT_S)
+    until("its member has ended", lambda: witness.state() == "waiting", TIMEOUT_S)
     left = witness.run("leave", lab.plan.name)
     assert left.returncode == 0, left.stderr
     assert witness.state() == ""

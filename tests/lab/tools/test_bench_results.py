@@ -64,7 +64,7 @@ def test_table_has_targets_in_words_and_ends_with_what_got_worse_and_what_failed
 
 
 @pytest.mark.parametrize(
-    ("end", "problem", "limit_s"),
+    ("end", "problem", "timeout_s"),
     [
         ("sys.exit(exit_status())", "", 60.0),
         ("sys.exit('no etcd')", "exit status 1\n    move: 70 ms (target: at most 60 ms)\n    no etcd", 60.0),
@@ -73,7 +73,7 @@ def test_table_has_targets_in_words_and_ends_with_what_got_worse_and_what_failed
 )
 @pytest.mark.slow
 def test_benchmark_reports_its_figures_even_if_it_fails_or_takes_too_long(
-    tmp_path: Path, end: str, problem: str, limit_s: float
+    tmp_path: Path, end: str, problem: str, timeout_s: float
 ) -> None:
     program = f"""
         import sys, time
@@ -88,7 +88,7 @@ def test_benchmark_reports_its_figures_even_if_it_fails_or_takes_too_long(
     """
     path = tmp_path / "benchmark.py"
     path.write_text(textwrap.dedent(program))
-    figures, found = run(path, (), limit_s)
+    figures, found = run(path, (), timeout_s)
     assert figures == [Figure(name="move", value=70.0, unit="ms", target=60.0)]
     assert found.startswith(problem)
     assert bool(found) == bool(problem)

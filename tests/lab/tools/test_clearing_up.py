@@ -165,7 +165,7 @@ def test_power_off_ends_with_an_error_if_a_process_cannot_be_killed(
         def processes(self, machine: Machine) -> list[int]:
             return [ended.pid]
 
-    monkeypatch.setattr("quorate.lab.loopback.OFF_LIMIT_S", 0.01)
+    monkeypatch.setattr("quorate.lab.loopback.OFF_TIMEOUT_S", 0.01)
     # It keeps its number until this test asks for its result.
     with subprocess.Popen(["true"]) as ended, pytest.raises(LabError, match=f"node1 cannot be killed: {ended.pid}"):
         Blocked(tmp_path).power_off(Machine("node1", 1, ()))

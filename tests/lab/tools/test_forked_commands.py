@@ -29,7 +29,7 @@ def lab() -> Iterator[Lab]:
 )
 def test_forked_command_has_the_same_output_and_status_as_a_started_one(lab: Lab, words: str, status: int) -> None:
     machine = lab.machine(1)
-    forked = backends.run(lab.backend, machine, (*PROGRAM, *words.split()), limit_s=30.0, capture=True)
+    forked = backends.run(lab.backend, machine, (*PROGRAM, *words.split()), timeout_s=30.0, capture=True)
     started = subprocess.run(
         [str(Path(PROGRAM[0]).with_name("quorate")), *words.split()],
         env=lab.backend.environment(machine),
@@ -48,7 +48,7 @@ def test_command_that_exceeds_its_time_limit_is_killed(lab: Lab, tmp_path: Path)
         silent.listen()
         words = (*PROGRAM, "node", "list", "--endpoint", f"unix:{tmp_path}/silent")
         with pytest.raises(subprocess.TimeoutExpired):
-            backends.run(lab.backend, lab.machine(1), words, limit_s=2.0, capture=True)
+            backends.run(lab.backend, lab.machine(1), words, timeout_s=2.0, capture=True)
         connection, _ = silent.accept()
         with connection:
             connection.settimeout(10.0)

@@ -79,7 +79,7 @@ def test_change_of_a_file_survives_a_power_loss(lab: Lab, case: str) -> None:
     def run(command: str) -> None:
         directory = shlex.quote(f"/var/lib/quorate/{case}")
         words = ("sh", "-ec", f"mkdir -p {directory}; cd {directory}; {command}")
-        done = backends.run(lab.backend, lab.machine(1), words, limit_s=60.0, capture=True)
+        done = backends.run(lab.backend, lab.machine(1), words, timeout_s=60.0, capture=True)
         assert done.returncode == 0, done.stderr
 
     before, change, afterwards = CASES[case]

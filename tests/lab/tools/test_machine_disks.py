@@ -34,7 +34,7 @@ def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]
 
 
 def shell(lab: Lab, script: str) -> str:
-    done = backends.run(lab.backend, lab.machine(1), ("sh", "-ec", script), limit_s=60.0, capture=True)
+    done = backends.run(lab.backend, lab.machine(1), ("sh", "-ec", script), timeout_s=60.0, capture=True)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

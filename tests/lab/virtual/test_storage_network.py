@@ -18,7 +18,7 @@ from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost, check_one_owner
-from real_nodes.virtual_labs import LIMIT_S, ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
+from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, TIMEOUT_S, WATCHDOG, Machines, virtual_machines
 from servers.redfish import running_controller
 
 from quorate.lab.plan import CLIENT, CONTROL_NETWORK
@@ -268,7 +268,7 @@ def test_group_moves_after_a_power_loss_and_the_boot_activates_no_volume(machine
     move(machines, first)
     with writing(machines, first) as writer:
         machines.lab.power_off(first)
-        machines.until("the group has moved", lambda: owner(machines, on=second) == second, 2 * LIMIT_S)
+        machines.until("the group has moved", lambda: owner(machines, on=second) == second, 2 * TIMEOUT_S)
         writer.check_on(second)
     machines.lab.power_on(first)
     settle(machines)

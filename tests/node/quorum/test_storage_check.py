@@ -10,4 +10,4 @@ from quorate.node.quorum.storage_check import quorum_storage_problems
 
 @pytest.mark.parametrize("kind", ["directory", "block_device"])
 async def test_path_that_no_file_can_have_is_a_problem(kind: StorageKind) -> None:
-    assert await quorum_storage_problems(kind, "/dev/\0", limit_s=60)
+    assert await quorum_storage_problems(kind, "/dev/\0", timeout_s=60)

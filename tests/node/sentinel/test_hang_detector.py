@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.node.sentinel.hang_detector import MAX_CPU_WAIT_S, SILENT_FRACTION, START_LIMIT_S, HangDetector
+from quorate.node.sentinel.hang_detector import MAX_CPU_WAIT_S, SILENT_FRACTION, START_TIMEOUT_S, HangDetector
 
 
 @pytest.fixture
@@ -16,9 +16,9 @@ def watch() -> HangDetector:
 
 def test_service_without_any_progress_hangs_after_the_start_limit(watch: HangDetector) -> None:
     watch.record_cpu_wait(0.0, 10.5)
-    assert watch.deadline() == 10.0 + START_LIMIT_S
-    assert watch.silent_s(10.0 + START_LIMIT_S - 0.1) is None
-    assert watch.silent_s(10.0 + START_LIMIT_S) == START_LIMIT_S
+    assert watch.deadline() == 10.0 + START_TIMEOUT_S
+    assert watch.silent_s(10.0 + START_TIMEOUT_S - 0.1) is None
+    assert watch.silent_s(10.0 + START_TIMEOUT_S) == START_TIMEOUT_S
 
 
 def test_hang_limit_applies_after_the_first_progress_of_the_service(watch: HangDetector) -> None:
@@ -36,7 +36,7 @@ def test_hang_is_reported_once_for_each_service_process(watch: HangDetector) -> 
     assert watch.silent_s(14.0) is None
     assert watch.deadline() is None
     watch.started(15.0)
-    assert watch.silent_s(15.0 + START_LIMIT_S) is not None
+    assert watch.silent_s(15.0 + START_TIMEOUT_S) is not None
 
 
 def test_service_that_has_ended_does_not_count_as_hanging(watch: HangDetector) -> None:

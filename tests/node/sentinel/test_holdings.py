@@ -10,7 +10,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from real_nodes.real_processes import LIMIT_S, SLEEPS, forked, has_ended, wait_until
+from real_nodes.real_processes import SLEEPS, TIMEOUT_S, forked, has_ended, wait_until
 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.node.sentinel.holdings import Holdings, end_holding, in_ending_order
@@ -22,7 +22,7 @@ PROCESS = ProcessHolding(4711, 99)
 
 def wait_until_ended(handle: int) -> None:
     assert handle >= 0
-    ready, _, _ = select.select([handle], [], [], LIMIT_S)
+    ready, _, _ = select.select([handle], [], [], TIMEOUT_S)
     os.close(handle)
     assert ready
 

@@ -16,8 +16,8 @@ from real_nodes.real_processes import SLEEPS, has_ended, turn_until, wait_until
 from quorate.adapters.process.proc import state_of
 from quorate.node.sentinel.processes import (
     HANG_LIMIT_S,
+    MAX_BACKOFF_S,
     PAUSE_FIRST_S,
-    PAUSE_LIMIT_S,
     START_DELAY_S,
     STEADY_S,
     Child,
@@ -104,7 +104,7 @@ def test_first_restart_is_immediate_and_each_later_restart_waits_longer(family: 
     assert pauses[0] == 0.0
     assert pauses[1] == pytest.approx(PAUSE_FIRST_S * 2)
     assert pauses[1:] == sorted(pauses[1:])
-    assert pauses[-1] == pytest.approx(PAUSE_LIMIT_S)
+    assert pauses[-1] == pytest.approx(MAX_BACKOFF_S)
     family.wait_ended(12)
 
 

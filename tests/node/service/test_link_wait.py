@@ -29,11 +29,11 @@ BOTH = frozenset({"10.0.1.7", "10.0.2.7"})
 class Start:
     """One start on a machine. The test sets which addresses can be used."""
 
-    def __init__(self, limit_s: float, there: frozenset[str] | None) -> None:
+    def __init__(self, timeout_s: float, there: frozenset[str] | None) -> None:
         self.there = there
         self.ready = False
         context = GivenContext(
-            nodes=(NodeSpec(node=1, name="n1", addresses=TWO),), settings=Settings(link_wait_s=limit_s)
+            nodes=(NodeSpec(node=1, name="n1", addresses=TWO),), settings=Settings(link_wait_s=timeout_s)
         )
         self.wait = LinkWait(context, self._ready, lambda: self.there)
 

@@ -22,7 +22,7 @@ from quorate.node.service.service import Service
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.wire.sentinel_channel import QUORUM_STORAGE
 
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 
 
 def create_service(root: Path) -> Service:
@@ -47,7 +47,7 @@ async def test_service_empties_every_log_of_the_node_that_is_too_long(
     for path in logs:
         path.touch()
         os.truncate(path, MAX_LOG_BYTES + 1)
-    async with asyncio.timeout(LIMIT_S), asyncio.TaskGroup() as tasks:
+    async with asyncio.timeout(TIMEOUT_S), asyncio.TaskGroup() as tasks:
         service._run_loop.start(tasks, service._hosts, service._background.checkpoints)
         service._background.start()
         while any(path.stat().st_size for path in logs):  # noqa: ASYNC110 - a file reports no changes
@@ -79,7 +79,7 @@ async def test_running_service_uses_a_changed_log_level_of_the_cluster(
     service, written = create_service(tmp_path), list[bool]()
     context, (react, _) = service.context, service._replication._listeners
     nodes = [Change(f"{keys.SPEC_NODE}{node.node}", encode(node), 1) for node in context.replica.nodes]
-    async with asyncio.timeout(LIMIT_S), asyncio.TaskGroup() as tasks:
+    async with asyncio.timeout(TIMEOUT_S), asyncio.TaskGroup() as tasks:
         service._run_loop.start(tasks, service._hosts, service._background.checkpoints)
         for revision, level in enumerate((4, context.replica.cluster.log_level), 2):
             change = Change(keys.SPEC_CLUSTER, encode(replace(context.replica.cluster, log_level=level)), revision)

@@ -110,7 +110,7 @@ async def test_cluster_stop_waits_for_a_slow_node_while_its_heartbeats_arrive(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without a majority, the slow node cannot write when its groups end. Clients would be told that they had ended."""
-    monkeypatch.setattr("quorate.node.service.shutdown.STORE_LIMIT_S", 0.0)
+    monkeypatch.setattr("quorate.node.service.shutdown.STORE_TIMEOUT_S", 0.0)
     node.member(2)
     node.know(f"{keys.INTENT_NODE}2", NodeIntent(stopping=True))
     hear(node, 2)

@@ -14,7 +14,7 @@ from twins.alerts_memory import MemoryAlertSender
 
 from quorate.client.connection import ANSWER_LIMIT_S
 from quorate.control.cluster.alert_receivers import (
-    TEST_LIMIT_S,
+    TEST_TIMEOUT_S,
     change_receiver,
     check_receiver,
     create_receiver,
@@ -128,9 +128,9 @@ async def test_receiver_that_never_answers_delays_nobody_else(tmp_path: Path) ->
         await asyncio.wait([delivering])
         assert sender.waiting == 0, "a service that stops leaves no message behind"
         world.alert_sender = sender
-        tested = await check_receiver(world, "slow", limit_s=0.01)
+        tested = await check_receiver(world, "slow", timeout_s=0.01)
         assert (tested.succeeded, tested.problem) == (False, "no response within 0.01 s")
-        assert TEST_LIMIT_S < ANSWER_LIMIT_S, "the answer must come before the client gives up"
+        assert TEST_TIMEOUT_S < ANSWER_LIMIT_S, "the answer must come before the client gives up"
 
 
 async def test_one_slow_search_does_not_delay_the_next_alert_for_minutes(tmp_path: Path) -> None:

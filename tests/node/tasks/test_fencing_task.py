@@ -179,9 +179,9 @@ async def test_node_that_clears_the_suspicion_during_the_call_is_not_recorded_as
         keeper = made.keeper()
         called = made.agents.call
 
-        async def slow(agent: str, inputs: object, limit_s: float) -> AgentAnswer:
+        async def slow(agent: str, inputs: object, timeout_s: float) -> AgentAnswer:
             await made.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.a")))
-            return await called(agent, inputs, limit_s)  # type: ignore[arg-type]
+            return await called(agent, inputs, timeout_s)  # type: ignore[arg-type]
 
         made.agents.call = slow  # type: ignore[method-assign]
         await keeper.fence(Target(3, "3.a", SUSPICION.id))
@@ -223,7 +223,7 @@ async def test_a_node_that_clears_the_suspicion_is_never_switched_off() -> None:
 async def test_fencing_waits_for_the_end_of_the_lease_if_heartbeats_are_blocked() -> None:
     async with world(device("ipmi")) as made:
         target = Target(3, "3.a", SUSPICION.id)
-        assert wait_before_fencing_s(made.view, target, DEFAULT) == 2 * DEFAULT.store_commit_limit_s
+        assert wait_before_fencing_s(made.view, target, DEFAULT) == 2 * DEFAULT.store_commit_timeout_s
         made.view.blocked_pairs = frozenset({(1, 3)})
         assert wait_before_fencing_s(made.view, target, DEFAULT) == DEFAULT.lease_s
         assert wait_before_fencing_s(made.view, Target(3, "3.a", ""), DEFAULT) == 0.0, "it is down already"

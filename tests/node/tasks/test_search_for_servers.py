@@ -22,7 +22,7 @@ from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.nodes import ClusterSpec
 from quorate.model.resources.replication import Adoption, ReplicationRecord
-from quorate.node.tasks.unmanaged_servers import GRACE_S, JOIN_LIMIT_S, SHOWN_S, UnmanagedServerTask
+from quorate.node.tasks.unmanaged_servers import GRACE_S, JOIN_TIMEOUT_S, SHOWN_S, UnmanagedServerTask
 from quorate.resources.server_processes import REDIS_IDENTITY
 
 
@@ -133,7 +133,7 @@ async def test_node_that_boots_without_the_database_still_stops_the_server(node:
             await until(node.context.file_paths.watched_servers.exists)
             await booted.load()
             for since_s in (0, 0, GRACE_S):  # the list may be older than a maintenance
-                await booted.step(since_s - JOIN_LIMIT_S)
+                await booted.step(since_s - JOIN_TIMEOUT_S)
             assert booted.report.running
             assert lives(server.pid)
             running = tasks.create_task(booted.run())
@@ -149,7 +149,7 @@ async def test_user_database_that_hangs_is_shown_and_delays_no_machine(
     answers, user = threading.Event(), pwd.getpwnam(OWN_USER)
     monkeypatch.setattr(pwd, "getpwnam", lambda _: answers.wait(60) and user)
     node.cluster.resource("vm", type="virtual_machine", properties={"domain": "mail"})
-    node.task = UnmanagedServerTask(node.context, node.sentinel, search_limit_s=0.2)
+    node.task = UnmanagedServerTask(node.context, node.sentinel, search_timeout_s=0.2)
     async with asyncio.timeout(30):
         while not node.task.report.guarded:
             assert "server_search_failed" in await node.search(0)
@@ -162,7 +162,7 @@ async def test_user_database_that_hangs_is_shown_and_delays_no_machine(
 
 async def test_node_withdraws_its_confirmation_if_it_cannot_search(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     node.cluster.resource("vm", type="virtual_machine", properties={"domain": "mail"})
-    node.task = UnmanagedServerTask(node.context, node.sentinel, search_limit_s=0.2)
+    node.task = UnmanagedServerTask(node.context, node.sentinel, search_timeout_s=0.2)
     async with asyncio.timeout(30):
         while await node.search(0):  # noqa: ASYNC110
             await asyncio.sleep(0.01)

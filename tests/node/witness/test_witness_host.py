@@ -45,7 +45,7 @@ from quorate.node.witness.status import leave_cluster, witness_states
 from quorate.node.witness.witness_host import WitnessedCluster
 
 HERE = "127.0.0.1"
-LIMIT_S = 60.0
+TIMEOUT_S = 60.0
 OWN = "the URL of the server that answers"
 
 
@@ -75,7 +75,7 @@ async def connections(directory: WitnessDirectory, count: int) -> AsyncIterator[
     working = asyncio.create_task(WitnessedCluster(directory, "").run())
     readers, writers = list[asyncio.StreamReader](), list[asyncio.StreamWriter]()
     try:
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while len(readers) < count:
                 try:
                     reader, writer = await asyncio.open_connection(HERE, directory.record().peer_port)
@@ -101,7 +101,7 @@ async def ended(reader: asyncio.StreamReader) -> None:
 async def test_connection_without_a_tls_handshake_is_closed_after_the_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S", 0.1)
+    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S", 0.1)
     async with connections(joined(tmp_path), 1) as (reader,):
         await ended(reader)
 
@@ -109,7 +109,7 @@ async def test_connection_without_a_tls_handshake_is_closed_after_the_limit(
 async def test_oldest_connection_is_closed_if_one_machine_opens_too_many(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S", 60.0)
+    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S", 60.0)
     async with connections(joined(tmp_path), MAX_UNIDENTIFIED_PER_SOURCE + 1) as readers:
         await ended(readers[0])
         assert not any(reader.at_eof() for reader in readers[1:])
@@ -143,7 +143,7 @@ async def test_a_damaged_record_costs_no_other_cluster_its_vote(
     running: dict[str, asyncio.Task[None]] = {}
     try:
         witness_host._update_tasks(FilePaths(tmp_path), "", running)
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while True:
                 with contextlib.suppress(ConnectionRefusedError):
                     _, writer = await asyncio.open_connection(HERE, port)
@@ -178,7 +178,7 @@ async def test_running_witness_host_empties_the_log_of_its_member_if_it_is_too_l
     directory = joined(tmp_path)
     directory.log.touch()
     os.truncate(directory.log, MAX_LOG_BYTES + 1)
-    async with connections(directory, 0), asyncio.timeout(LIMIT_S):
+    async with connections(directory, 0), asyncio.timeout(TIMEOUT_S):
         while directory.log.stat().st_size:  # noqa: ASYNC110 - a file reports no changes
             await asyncio.sleep(0.01)
 
@@ -189,7 +189,7 @@ async def test_running_witness_host_empties_the_log_of_its_member_if_it_is_too_l
 async def reported(root: Path, directory: WitnessDirectory) -> Problem | None:
     """Return the warning of a node about the certificate of this witness host, as soon as the host answers."""
     witness = QuorumSpec(kind="witness", path=f"{HERE}:{directory.record().peer_port}")
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while True:
             node = WitnessCheck(FilePaths(root))
             await node.check(witness)
@@ -216,7 +216,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
         server = ApiServer()
         await server.start(world, None, [(HERE, 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki))
         directory.write_record(replace(before, nodes=(witnessed(1, api_port=server.ports[0], key=world.public_key),)))
-        async with connections(directory, 1), asyncio.timeout(LIMIT_S):
+        async with connections(directory, 1), asyncio.timeout(TIMEOUT_S):
             while await reported(tmp_path, directory) is not None:
                 pass
         await server.stop()
@@ -380,6 +380,6 @@ async def test_a_cluster_that_was_left_ends_its_member_in_its_own_time(tmp_path:
         witness_host._update_tasks(FilePaths(tmp_path), "", running)
         await asyncio.sleep(0)
     may_end.set()
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         await asyncio.wait(running.values())
     assert ended.is_set()

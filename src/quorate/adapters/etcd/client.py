@@ -347,11 +347,11 @@ class EtcdClient:
                 left_s = deadline - now()
                 if left_s <= 0:
                     raise last
-                attempt_limit_s = (
+                attempt_timeout_s = (
                     min(left_s, max(attempt_s, self._attempt_s)) if repeatable and len(order) > 1 else left_s
                 )
                 try:
-                    answer = await self._post(endpoint, call, request, kind, attempt_limit_s)
+                    answer = await self._post(endpoint, call, request, kind, attempt_timeout_s)
                 except EtcdError as error:
                     if error.is_final:
                         raise
@@ -382,7 +382,7 @@ class EtcdClient:
         with_leader: bool = True,
     ) -> AnyMessage:
         content = await self._connections.ask(
-            endpoint, _path(call), encode(request), limit_s=timeout_s, with_leader=with_leader
+            endpoint, _path(call), encode(request), timeout_s=timeout_s, with_leader=with_leader
         )
         if len(content) > LARGE_BYTES:
             # The response may contain the whole store, and decoding it would block the event loop.

@@ -62,7 +62,7 @@ class Connections:
             connection.close()
         self._unused.clear()
 
-    async def take(self, endpoint: str, limit_s: float = math.inf) -> Connection:
+    async def take(self, endpoint: str, timeout_s: float = math.inf) -> Connection:
         """Acquire a connection for one request; release it with `give_back`. Raises NotSent."""
         for answered in [one for one in self._late if one.is_free]:
             self._end_wait(answered)
@@ -75,7 +75,7 @@ class Connections:
                     return connection
                 connection.close()
         try:
-            async with asyncio.timeout(min(limit_s, self.connect_s)):
+            async with asyncio.timeout(min(timeout_s, self.connect_s)):
                 connection = await self._connect(endpoint)
         except OSError as error:  # includes TLS errors and timeouts
             raise NotSent(describe_error(error)) from error
@@ -140,10 +140,12 @@ class Connections:
         while self._unused and self._unused[0][0] < now - KEEP_S:
             self._unused.pop(0)[2].close()
 
-    async def ask(self, endpoint: str, path: str, message: bytes, *, limit_s: float, with_leader: bool = True) -> bytes:
+    async def ask(
+        self, endpoint: str, path: str, message: bytes, *, timeout_s: float, with_leader: bool = True
+    ) -> bytes:
         """Make a unary gRPC call, and return the response message. Raises EtcdError."""
         request_headers = head(endpoint, path, with_leader=with_leader)
-        headers, content = await self._exchange(endpoint, request_headers, frame(message), limit_s)
+        headers, content = await self._exchange(endpoint, request_headers, frame(message), timeout_s)
         problem = problem_of(headers)
         if problem is not None:
             raise problem
@@ -151,23 +153,23 @@ class Connections:
             raise NoAnswer("the response is not from etcd")
         return content[_PREFIX_BYTES:]
 
-    async def get(self, endpoint: str, path: str, limit_s: float) -> str:
+    async def get(self, endpoint: str, path: str, timeout_s: float) -> str:
         """GET a path from the member's HTTP server, and return the body. Raises EtcdError.
 
         Without TLS, etcd serves these paths only over HTTP/1.1.
         """
-        headers, content = await self._exchange(endpoint, head(endpoint, path, method="GET"), b"", limit_s)
+        headers, content = await self._exchange(endpoint, head(endpoint, path, method="GET"), b"", timeout_s)
         if headers.get(":status") != "200":
             raise NoAnswer(f"the member has no page {path}")
         return content.decode(errors="replace")
 
     async def _exchange(
-        self, endpoint: str, headers: Headers, content: bytes, limit_s: float
+        self, endpoint: str, headers: Headers, content: bytes, timeout_s: float
     ) -> tuple[Mapping[str, str], bytes]:
         began_at = asyncio.get_running_loop().time()
-        connection = await self.take(endpoint, limit_s)
+        connection = await self.take(endpoint, timeout_s)
         try:
-            async with asyncio.timeout_at(began_at + limit_s):
+            async with asyncio.timeout_at(began_at + timeout_s):
                 connection.send(headers, content)
                 answer = await connection.read_all()
                 return connection.headers, answer

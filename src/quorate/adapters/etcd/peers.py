@@ -17,7 +17,7 @@ from quorate.model.base import DECODING_ERRORS, Damaged, LocalValue, decode, rep
 from quorate.model.etcd_versions import dotted, numbers
 from quorate.model.quorum.witness_host import WitnessStatus
 
-LIMIT_S: Final = 1.0
+TIMEOUT_S: Final = 1.0
 """Timeout for each of a request's three round trips. It exceeds the `connect_limit_s` of every profile."""
 MOST_BYTES: Final = 1 << 20
 
@@ -90,7 +90,7 @@ class Peers:
         from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
         request = HttpRequest(
-            "GET", url, limit_s=3 * LIMIT_S, connect_s=LIMIT_S, silence_s=LIMIT_S, most_bytes=MOST_BYTES
+            "GET", url, timeout_s=3 * TIMEOUT_S, connect_s=TIMEOUT_S, silence_s=TIMEOUT_S, most_bytes=MOST_BYTES
         )
         try:
             answer = await self._client.send(request)

@@ -53,7 +53,7 @@ class Neighbours:
         self._sockets: dict[tuple[str, ModuleType], _PacketSocket] = {}
 
     async def probe(
-        self, interface_name: str, address: str, limit_ms: int, ignored: Collection[str] = ()
+        self, interface_name: str, address: str, timeout_ms: int, ignored: Collection[str] = ()
     ) -> str | None:
         """Return the MAC address of a machine that uses the address, or None after the timeout.
 
@@ -63,10 +63,10 @@ class Neighbours:
         loop = asyncio.get_running_loop()
         with self._socket(interface_name, address) as packets, packets.claim_of(address, ignored) as claim:
             question = packets.protocol.probe(packets.hardware, address)
-            end_s = loop.time() + limit_ms / 1000
+            end_s = loop.time() + timeout_ms / 1000
             for number in range(1, PROBE_COUNT + 1) if packets.has_neighbours else ():
                 packets.send(question)
-                wait_s = end_s - loop.time() - (PROBE_COUNT - number) * limit_ms / 1000 / PROBE_COUNT
+                wait_s = end_s - loop.time() - (PROBE_COUNT - number) * timeout_ms / 1000 / PROBE_COUNT
                 await asyncio.wait({claim}, timeout=max(wait_s, 0))
                 if claim.done():
                     return claim.result().hex(":")

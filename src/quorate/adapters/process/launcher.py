@@ -37,7 +37,7 @@ Registration = Callable[[int, int], Awaitable[None]]
 
 It takes the PID and the start time in ticks, and raises to reject the process."""
 
-LAST_OUTPUT_LIMIT_S: Final = 1.0
+LAST_OUTPUT_TIMEOUT_S: Final = 1.0
 """Maximum seconds to wait for a program's final output before its exit is reported. Later output is not lost."""
 OPENINGS: Final = 4
 """Maximum number of sandboxes created concurrently.
@@ -146,7 +146,7 @@ class ContainedProcess:
         if not self._launch.ends_with_last and not self._stopping:
             self._sandbox.kill()
         await self._sandbox.ended
-        await asyncio.wait({self._output.ended}, timeout=LAST_OUTPUT_LIMIT_S)
+        await asyncio.wait({self._output.ended}, timeout=LAST_OUTPUT_TIMEOUT_S)
         return Exit.of(end)
 
 
@@ -271,11 +271,11 @@ class Launcher:
         return ContainedProcess(launch, sandbox, end, output)
 
     async def call(
-        self, sandbox: Sandbox, launch: Launch, limit_s: float, on_line: Callable[[str], None]
+        self, sandbox: Sandbox, launch: Launch, timeout_s: float, on_line: Callable[[str], None]
     ) -> tuple[Exit | None, str]:
         """Run a program to completion in a sandbox, and return its exit status and output.
 
-        Background processes keep running, and their output goes to `on_line`. After `limit_s`, the program's process
+        Background processes keep running, and their output goes to `on_line`. After `timeout_s`, the program's process
         group is killed and the status is None. Raises LaunchFailed.
         """
         data = bytearray()
@@ -284,7 +284,7 @@ class Launcher:
         end: Exit | None = None
         pid = 0
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 pid, ended = await sandbox.start(_request(launch), pipe_end)
                 end = Exit.of(await asyncio.shield(ended))
         except TimeoutError:

@@ -29,7 +29,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
 
-MOUNT_LIMIT_S: Final = 60.0
+MOUNT_TIMEOUT_S: Final = 60.0
 """Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
 RENEWALS_PER_LIMIT: Final = 4
 """Number of key renewals per device timeout while a mount is in progress."""
@@ -120,12 +120,12 @@ class BlockDevice:
 
     lock_ends_with_holder = False
 
-    def __init__(self, open_disk: Callable[[], Disk], medium: Medium, *, limit_s: float) -> None:
-        """`open_disk` opens the device for each operation. `limit_s` is the I/O timeout."""
+    def __init__(self, open_disk: Callable[[], Disk], medium: Medium, *, timeout_s: float) -> None:
+        """`open_disk` opens the device for each operation. `timeout_s` is the I/O timeout."""
         self._open_disk = open_disk
-        self._renewal_s = limit_s / RENEWALS_PER_LIMIT
+        self._renewal_s = timeout_s / RENEWALS_PER_LIMIT
         self.medium = medium
-        self.worker = Worker("quorum storage", limit_s)
+        self.worker = Worker("quorum storage", timeout_s)
 
     async def check(self) -> tuple[Problem, ...]:
         """Return problems if the device cannot be reserved, is in use, or has no suitable file system."""
@@ -166,7 +166,7 @@ class BlockDevice:
         await self.worker.run(self.medium.require_unused)
         try:
             await self.worker.run(lambda: self._take_reservation(first_key, seen))
-            key, directory = await self.worker.run(lambda: self._mount(first_key), MOUNT_LIMIT_S)
+            key, directory = await self.worker.run(lambda: self._mount(first_key), MOUNT_TIMEOUT_S)
             claim = await self.worker.run(lambda: self._write_claim(key, cluster, newest, known=known))
         except BaseException:
             # A device that had no reservation may be the wrong one, and is left without a reservation.

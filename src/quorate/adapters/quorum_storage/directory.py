@@ -42,11 +42,11 @@ _FLOCK: Final = struct.Struct("hhqqi4x")
 class Directory:
     """Implements `QuorumStorage` in a directory."""
 
-    def __init__(self, path: Path, *, limit_s: float, find_mount: Callable[[Path], Mount] = mount_of) -> None:
-        """The storage at `path` counts as lost if it does not respond within `limit_s`."""
+    def __init__(self, path: Path, *, timeout_s: float, find_mount: Callable[[Path], Mount] = mount_of) -> None:
+        """The storage at `path` counts as lost if it does not respond within `timeout_s`."""
         self.path = path
         self._find_mount = find_mount
-        self.worker = Worker(str(path), limit_s)
+        self.worker = Worker(str(path), timeout_s)
 
     @property
     def lock_ends_with_holder(self) -> bool:

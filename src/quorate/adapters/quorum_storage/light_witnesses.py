@@ -18,11 +18,13 @@ from quorate.ports.light_witness import LightWitness
 T = TypeVar("T")
 
 
-def open_light_witness(kind: LightKind, path: str, cluster: str, *, credentials: Path, limit_s: float) -> LightWitness:
+def open_light_witness(
+    kind: LightKind, path: str, cluster: str, *, credentials: Path, timeout_s: float
+) -> LightWitness:
     """Return the cluster's light witness at `path`, without contacting it. Raises Refused with all problems.
 
     `credentials` is the path of this node's light-witness.toml, which a share does not need. The witness counts as lost
-    if it does not respond within `limit_s`.
+    if it does not respond within `timeout_s`.
     """
     problems: list[Problem] = []
     address = _collect_problems(problems, lambda: read_light_address(kind, path))
@@ -34,9 +36,11 @@ def open_light_witness(kind: LightKind, path: str, cluster: str, *, credentials:
     if address is None or problems:
         raise Refused(problems)
     if isinstance(address, ShareAddress):
-        return Share(Path(address.path), cluster, limit_s=limit_s)
+        return Share(Path(address.path), cluster, timeout_s=timeout_s)
     assert read is not None, "only a share goes without"
-    return Objects(Bucket(address, read, limit_s=limit_s, max_requests=SIMULTANEOUS_WRITERS), cluster, limit_s=limit_s)
+    return Objects(
+        Bucket(address, read, timeout_s=timeout_s, max_requests=SIMULTANEOUS_WRITERS), cluster, timeout_s=timeout_s
+    )
 
 
 def _collect_problems(problems: list[Problem], work: Callable[[], T]) -> T | None:

@@ -58,7 +58,7 @@ _DENIED: Final = {"PermissionDeniedError", "UnauthenticatedError"}
 class Bucket:
     """The objects under one prefix in a bucket.
 
-    Each method times out after `limit_s`, and raises BucketLost or BucketDenied.
+    Each method times out after `timeout_s`, and raises BucketLost or BucketDenied.
     """
 
     def __init__(
@@ -66,13 +66,13 @@ class Bucket:
         address: S3Address | AzureAddress,
         credentials: Callable[[], Credentials],
         *,
-        limit_s: float,
+        timeout_s: float,
         max_requests: int,
     ) -> None:
         """`credentials` loads the credentials, and may raise Refused. `max_requests` limits concurrency."""
         self._address = address
         self._credentials = credentials
-        self._limit_s = limit_s
+        self._timeout_s = timeout_s
         self._opened: Opened | None = None
         self._pool = Pool(max_requests)
 
@@ -99,20 +99,20 @@ class Bucket:
         await self._run(lambda opened: self._remove(opened, name))
 
     async def _run(self, request: Callable[[Opened], T]) -> T:
-        """Run a request in a thread, and wait at most `limit_s`. obstore's own timeout aborts a slower one."""
+        """Run a request in a thread, and wait at most `timeout_s`. obstore's own timeout aborts a slower one."""
         try:
-            async with asyncio.timeout(self._limit_s):
+            async with asyncio.timeout(self._timeout_s):
                 with belonging_to(self._pool):
                     return await in_thread(self._ask, request)
         except TimeoutError as problem:
-            raise BucketLost(f"{self._bucket_text} has not responded for {self._limit_s:g} s") from problem
+            raise BucketLost(f"{self._bucket_text} has not responded for {self._timeout_s:g} s") from problem
 
     # The methods below run in a thread.
 
     def _ask(self, request: Callable[[Opened], T]) -> T:
         try:
             if self._opened is None:
-                self._opened = open_store(self._address, self._credentials(), self._limit_s)
+                self._opened = open_store(self._address, self._credentials(), self._timeout_s)
             return request(self._opened)
         except BucketLost:
             raise
@@ -178,7 +178,7 @@ class Bucket:
         known = getproxies()  # obstore uses the proxy of the environment, so this request must too
         proxy = Proxy(known.get(urlsplit(url).scheme, ""), known.get("no", "")).url_for(url)
         with contextlib.closing(BlockingHttpClient(opened.context or True, proxy=proxy)) as http:
-            status = http.send(HttpRequest("DELETE", url, limit_s=self._limit_s, most_bytes=0, cuts=True)).status
+            status = http.send(HttpRequest("DELETE", url, timeout_s=self._timeout_s, most_bytes=0, cuts=True)).status
         if status in {401, 403}:
             raise BucketDenied(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
         if status >= 300 and status != 404:

@@ -40,15 +40,15 @@ class Opened:
     context: ssl.SSLContext | None
 
 
-def open_store(address: S3Address | AzureAddress, known: Credentials, limit_s: float) -> Opened:
+def open_store(address: S3Address | AzureAddress, known: Credentials, timeout_s: float) -> Opened:
     """Import obstore and create a client, without sending a request. Raises obstore's errors.
 
-    `limit_s` is the timeout for each request.
+    `timeout_s` is the timeout for each request.
     """
     client: ClientConfig = {
         "allow_http": address.endpoint.startswith("http://"),
-        "connect_timeout": timedelta(seconds=limit_s),
-        "timeout": timedelta(seconds=limit_s),
+        "connect_timeout": timedelta(seconds=timeout_s),
+        "timeout": timedelta(seconds=timeout_s),
     }
     context = ssl.create_default_context() if known.ca else None
     if context is not None:

@@ -12,10 +12,12 @@ from quorate.adapters.scsi.disks import open_disk
 from quorate.ports.quorum_storage import QuorumStorage
 
 
-def open_storage(kind: Literal["directory", "block_device"], path: Path, *, limit_s: float) -> QuorumStorage:
-    """Return the quorum storage at `path`. It counts as lost if it does not respond within `limit_s`."""
+def open_storage(kind: Literal["directory", "block_device"], path: Path, *, timeout_s: float) -> QuorumStorage:
+    """Return the quorum storage at `path`. It counts as lost if it does not respond within `timeout_s`."""
     match kind:
         case "directory":
-            return Directory(path, limit_s=limit_s)
+            return Directory(path, timeout_s=timeout_s)
         case "block_device":
-            return BlockDevice(lambda: open_disk(str(path), limit_s=limit_s), DiskFileSystem(path), limit_s=limit_s)
+            return BlockDevice(
+                lambda: open_disk(str(path), timeout_s=timeout_s), DiskFileSystem(path), timeout_s=timeout_s
+            )

@@ -29,11 +29,11 @@ SIMULTANEOUS_WRITERS: Final = 5
 class Objects:
     """Implements `LightWitness` in an object store."""
 
-    def __init__(self, bucket: Bucket, cluster: str, *, limit_s: float) -> None:
-        """`bucket` holds the record. The witness counts as lost if it does not respond within `limit_s`."""
+    def __init__(self, bucket: Bucket, cluster: str, *, timeout_s: float) -> None:
+        """`bucket` holds the record. The witness counts as lost if it does not respond within `timeout_s`."""
         self._bucket = bucket
         self._name = f"quorate-{cluster}.json"
-        self._limit_s = limit_s
+        self._timeout_s = timeout_s
 
     async def check(self) -> tuple[Problem, ...]:
         """Return problems if the store cannot be used, or does not exclude a second writer.
@@ -69,13 +69,13 @@ class Objects:
     async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
         """Replace the record if it is still `expected`. Return True if it was replaced. Raises WitnessLost."""
         try:
-            async with asyncio.timeout(self._limit_s):
+            async with asyncio.timeout(self._timeout_s):
                 found = await self._bucket.get(self._name)
                 if self._record(found) != expected:
                     return False
                 return await self._write(found, wanted)
         except TimeoutError as problem:
-            raise WitnessLost(f"the witness has not responded for {self._limit_s:g} s") from problem
+            raise WitnessLost(f"the witness has not responded for {self._timeout_s:g} s") from problem
         except (BucketLost, Damaged) as lost:
             raise WitnessLost(str(lost)) from lost
 

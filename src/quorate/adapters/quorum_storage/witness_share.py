@@ -34,11 +34,11 @@ KEPT_GENERATIONS: Final = 8
 class Share:
     """Implements `LightWitness` on a share."""
 
-    def __init__(self, share: Path, cluster: str, *, limit_s: float) -> None:
-        """The witness in the directory `share` counts as lost if it does not respond within `limit_s`."""
+    def __init__(self, share: Path, cluster: str, *, timeout_s: float) -> None:
+        """The witness in the directory `share` counts as lost if it does not respond within `timeout_s`."""
         self._share = share
         self._path = share / f"quorate-{cluster}"
-        self._worker = Worker(str(share), limit_s)
+        self._worker = Worker(str(share), timeout_s)
 
     async def check(self) -> tuple[Problem, ...]:
         """Return problems if the share is missing, is not writable, or lets two writers create one generation."""

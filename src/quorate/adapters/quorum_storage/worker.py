@@ -19,10 +19,10 @@ T = TypeVar("T")
 class Worker:
     """Runs operations in one storage's thread. `name` identifies the storage in error messages."""
 
-    def __init__(self, name: str, limit_s: float, answers: tuple[type[Exception], ...] = (ClaimRefused,)) -> None:
-        """`limit_s` is the timeout per operation. Any exception not in `answers` means that the storage failed."""
+    def __init__(self, name: str, timeout_s: float, answers: tuple[type[Exception], ...] = (ClaimRefused,)) -> None:
+        """`timeout_s` is the timeout per operation. Any exception not in `answers` means that the storage failed."""
         self._name = name
-        self._limit_s = limit_s
+        self._timeout_s = timeout_s
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="quorum-storage")
         self._answers: tuple[type[Exception], ...] = (StorageLost, *answers)
         self._hangs: Callable[[], bool] = lambda: False
@@ -53,13 +53,13 @@ class Worker:
         self._hangs = lambda: not task.done()
         task.add_done_callback(_ignore_late_error)
 
-    async def _result(self, task: asyncio.Future[T], limit_s: float | None = None) -> T:
-        limit_s = limit_s or self._limit_s
+    async def _result(self, task: asyncio.Future[T], timeout_s: float | None = None) -> T:
+        timeout_s = timeout_s or self._timeout_s
         task.add_done_callback(_ignore_late_error)  # the caller can be cancelled
-        await asyncio.wait([task], timeout=limit_s)  # unlike `timeout`, accepts a result that a busy loop sees late
+        await asyncio.wait([task], timeout=timeout_s)  # unlike `timeout`, accepts a result that a busy loop sees late
         if not task.done():
             self._leave_behind(task)
-            raise StorageLost(f"{self._name} has not responded for {limit_s:g} s")
+            raise StorageLost(f"{self._name} has not responded for {timeout_s:g} s")
         try:
             return task.result()
         except self._answers:

@@ -55,8 +55,8 @@ class NotReservable(OSError):
     """Raised if a path is not a reservable disk. The message names the path and the reason."""
 
 
-def open_disk(disk: str, *, limit_s: float, exclusive: bool = False) -> Disk:
-    """Open a whole disk, with `limit_s` as the command timeout. Raises NotReservable and OSError.
+def open_disk(disk: str, *, timeout_s: float, exclusive: bool = False) -> Disk:
+    """Open a whole disk, with `timeout_s` as the command timeout. Raises NotReservable and OSError.
 
     An `exclusive` open fails while this machine uses the disk. Close the disk soon: after a new iSCSI login, the same
     name refers to a new device.
@@ -65,7 +65,7 @@ def open_disk(disk: str, *, limit_s: float, exclusive: bool = False) -> Disk:
     if not stat.S_ISBLK(status.st_mode):
         raise NotReservable(f"{disk} is no block device")
     description = Path(f"/sys/dev/block/{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}")
-    return _OpenDisk(disk, multipath_paths(disk, description), limit_s, exclusive=exclusive)
+    return _OpenDisk(disk, multipath_paths(disk, description), timeout_s, exclusive=exclusive)
 
 
 def multipath_paths(disk: str, description: Path) -> list[Path] | None:
@@ -99,12 +99,12 @@ def _mapping(description: Path) -> str:
 class _OpenDisk:
     """Implements `Disk` with the block devices of the kernel."""
 
-    def __init__(self, disk: str, paths: list[Path] | None, limit_s: float, *, exclusive: bool) -> None:
+    def __init__(self, disk: str, paths: list[Path] | None, timeout_s: float, *, exclusive: bool) -> None:
         self._name = disk
-        self._device = SgDevice(Path(disk), limit_s=limit_s, exclusive=exclusive)
+        self._device = SgDevice(Path(disk), timeout_s=timeout_s, exclusive=exclusive)
         self.is_multipath = paths is not None
         self.paths: Sequence[DiskPath] = (
-            [_OnlyPath(self._device)] if paths is None else [_OneOfPaths(path, limit_s) for path in paths]
+            [_OnlyPath(self._device)] if paths is None else [_OneOfPaths(path, timeout_s) for path in paths]
         )
 
     def wait_for_writes(self) -> None:
@@ -130,10 +130,10 @@ class _OnlyPath:
 class _OneOfPaths:
     """Implements `DiskPath` for one path of a multipath disk. `description` is its sysfs directory."""
 
-    def __init__(self, description: Path, limit_s: float) -> None:
+    def __init__(self, description: Path, timeout_s: float) -> None:
         self._description = description
-        self._limit_s = limit_s
-        self._multipathd = Multipathd(limit_s)
+        self._timeout_s = timeout_s
+        self._multipathd = Multipathd(timeout_s)
 
     def send(self, command: bytes, data: bytes) -> Answer:
         with contextlib.closing(self._open()) as device:
@@ -145,7 +145,7 @@ class _OneOfPaths:
 
     def disable(self) -> None:
         self._multipathd.disable(self._description.name)
-        deadline_s = time.monotonic() + self._limit_s
+        deadline_s = time.monotonic() + self._timeout_s
         while (self._description / "inflight").read_text().split()[1] != "0":
             if time.monotonic() >= deadline_s:
                 raise OSError(errno.ETIMEDOUT, f"the path {self._description.name} still writes")
@@ -158,4 +158,4 @@ class _OneOfPaths:
         name, state = self._description.name, (self._description / "device/state").read_text().strip()
         if state != "running":  # the kernel would let the command wait until the path is back
             raise OSError(errno.ENOLINK, f"the path {name} is {state}")
-        return SgDevice(Path("/dev", name), limit_s=self._limit_s)
+        return SgDevice(Path("/dev", name), timeout_s=self._timeout_s)

@@ -25,8 +25,8 @@ _MOST_BYTES: Final = 200
 class Multipathd:
     """Disables and enables paths, by names such as `sdb`. All methods raise OSError."""
 
-    def __init__(self, limit_s: float, address: str = SOCKET, notes: Path = DISABLED) -> None:
-        self._limit_s = limit_s
+    def __init__(self, timeout_s: float, address: str = SOCKET, notes: Path = DISABLED) -> None:
+        self._timeout_s = timeout_s
         self._address = address
         self._notes = notes
 
@@ -45,7 +45,7 @@ class Multipathd:
     def _ask(self, command: str) -> None:
         """Send a command. Messages in both directions are a length and a NUL-terminated string."""
         with socket.socket(socket.AF_UNIX) as link:
-            link.settimeout(self._limit_s)
+            link.settimeout(self._timeout_s)
             link.connect(self._address)
             # While multipathd is down, any user can bind its abstract socket. So verify the peer.
             _, user, _ = struct.unpack("3i", link.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))

@@ -54,9 +54,9 @@ class SgDevice:
     cannot be opened while this machine uses it or one of its partitions. Nobody can mount it until it is closed.
     """
 
-    def __init__(self, device: Path, *, limit_s: float, exclusive: bool = False) -> None:
+    def __init__(self, device: Path, *, timeout_s: float, exclusive: bool = False) -> None:
         self._device = device
-        self._limit_ms = round(limit_s * 1000)
+        self._timeout_ms = round(timeout_s * 1000)
         # Read-only is enough for root to send any command. A writable open would make udev probe the device after each
         # close.
         flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | (os.O_EXCL if exclusive else 0)
@@ -86,7 +86,7 @@ class SgDevice:
             dxferp=ctypes.addressof(data),
             cmdp=ctypes.addressof(block),
             sbp=ctypes.addressof(sense),
-            timeout=self._limit_ms,
+            timeout=self._timeout_ms,
         )
         fcntl.ioctl(self._descriptor, SG_IO, header)
         driver = header.driver_status & 0x0F

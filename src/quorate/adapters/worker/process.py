@@ -114,7 +114,7 @@ class WorkerProcess:
         words = ("setpriv", "--pdeathsig", "KILL", "--", *python_module(program.__name__, self._name, *numbers))
         try:
             ended = await ChildProgram(
-                words, limit_s=math.inf, environment=quorate_environment(), descriptors=(descriptor,)
+                words, timeout_s=math.inf, environment=quorate_environment(), descriptors=(descriptor,)
             ).run()
         except OSError as problem:
             return error("worker_failed", problem=f"did not start: {problem.strerror}")

@@ -17,7 +17,7 @@ from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
-from quorate.model.resources.node_check import NOT_RUNNING, PATIENT_LIMIT_S, NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NOT_RUNNING, NodeAnswer, NodeQuestion
 from quorate.model.resources.node_values import values_on
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replicated_disks import device_of
@@ -29,7 +29,7 @@ from quorate.schema.can_run import CanRunAnswer, CanRunRequest
 
 FIRST_ANSWER_LIMIT_S: Final = 2.0
 """Timeout for the first response, in seconds. A busy machine needs a second to start the check process."""
-OTHERS_LIMIT_S: Final = 1.0
+OTHERS_TIMEOUT_S: Final = 1.0
 """How long to wait for the other nodes after the first response, in seconds."""
 ATTEMPTS: Final = 3
 """How many times a change queries a node that times out."""
@@ -86,13 +86,17 @@ async def _ask_nodes(
         own = replace(question, properties=values_on(question.properties, node.name))
         if node.node == context.node:
             return await context.check_node(replace(own, node=node.name))
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/can-run", encode(own), PATIENT_LIMIT_S)
+        answer = await call.ask(node, f"/v1/nodes/{node.node}/can-run", encode(own), LONG_PREFLIGHT_TIMEOUT_S)
         try:
             return decode(answer, NodeAnswer, node.name) if answer is not None else None
         except Damaged:
             return None
 
-    limits_s = (PATIENT_LIMIT_S, PATIENT_LIMIT_S) if question.is_patient else (FIRST_ANSWER_LIMIT_S, OTHERS_LIMIT_S)
+    limits_s = (
+        (LONG_PREFLIGHT_TIMEOUT_S, LONG_PREFLIGHT_TIMEOUT_S)
+        if question.is_patient
+        else (FIRST_ANSWER_LIMIT_S, OTHERS_TIMEOUT_S)
+    )
     return await _answers_in_time({node.node: ask(node) for node in asked}, *limits_s)
 
 
@@ -136,19 +140,21 @@ async def running_copies(call: Call[Any], new: CanRunRequest) -> Copies:
 
 
 async def _answers_in_time(
-    questions: Mapping[int, Coroutine[object, object, NodeAnswer | None]], first_limit_s: float, others_limit_s: float
+    questions: Mapping[int, Coroutine[object, object, NodeAnswer | None]],
+    first_timeout_s: float,
+    others_timeout_s: float,
 ) -> dict[int, NodeAnswer | None]:
     """Return each node's response, or None for a node that times out."""
     loop = asyncio.get_running_loop()
     tasks = {
         node: start_task(question, f"question to node {node}", raises=Exception) for node, question in questions.items()
     }
-    waiting, deadline_s = set(tasks.values()), loop.time() + first_limit_s
+    waiting, deadline_s = set(tasks.values()), loop.time() + first_timeout_s
     try:
         while waiting and (left_s := deadline_s - loop.time()) > 0:
             done, waiting = await asyncio.wait(waiting, timeout=left_s, return_when=asyncio.FIRST_COMPLETED)
             if any(task.result() is not None for task in done):
-                deadline_s = min(deadline_s, loop.time() + others_limit_s)
+                deadline_s = min(deadline_s, loop.time() + others_timeout_s)
         return {node: task.result() if task.done() else None for node, task in tasks.items()}
     finally:
         for task in waiting:

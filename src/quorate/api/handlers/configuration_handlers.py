@@ -39,7 +39,7 @@ from quorate.wire.configuration_file import FileContent, write_file
 
 MAX_PLANS: Final = 20
 """Maximum attempts to plan a file whose objects are changed concurrently."""
-TURN_LIMIT_S: Final = 300.0
+PLAN_LOCK_TIMEOUT_S: Final = 300.0
 """Timeout for the plan lock, which is held while another file is applied."""
 
 
@@ -106,10 +106,10 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
 async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> ChangeResponse:
     """Apply one file at a time, because each commit invalidates all other plans."""
     try:
-        async with asyncio.timeout(TURN_LIMIT_S):
+        async with asyncio.timeout(PLAN_LOCK_TIMEOUT_S):
             await call.context.plan_lock.acquire()
     except TimeoutError:
-        raise Refused([error("worker_busy", seconds=f"{TURN_LIMIT_S:g}")]) from None
+        raise Refused([error("worker_busy", seconds=f"{PLAN_LOCK_TIMEOUT_S:g}")]) from None
     with contextlib.ExitStack() as turn:
         turn.callback(call.context.plan_lock.release)
         call = replace(call, on_made=turn.close)  # the next file does not wait until the groups are online

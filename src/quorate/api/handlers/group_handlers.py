@@ -105,7 +105,7 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
     """
     if call.made is not None:
         return _destroyed(call.made.answer)
-    limit_s = call.wait_s if call.wait_s is not None else DESTROY_WAIT_S
+    timeout_s = call.wait_s if call.wait_s is not None else DESTROY_WAIT_S
     ignore = call.flag("ignore_locked")
 
     def take_offline(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
@@ -118,7 +118,7 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
         return await _delete(call, call.name)  # a preview of `take_offline` would not show the deletion
     begun = await start_change(call.context, take_offline, call.step_context())
     done = begun.answer
-    outcome = await wait.wait_for(call.context, wait.group_offline(done.id), limit_s, begun.revision)
+    outcome = await wait.wait_for(call.context, wait.group_offline(done.id), timeout_s, begun.revision)
     if outcome != "done":
         kept = warning("group_not_deleted", where=f"group.{done.name}", group=done.name)
         return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome=outcome, warnings=(kept,))

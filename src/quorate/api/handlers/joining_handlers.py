@@ -29,7 +29,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.tokens import NewToken, TokenRequest
 from quorate.wire.join_token import SECRET_BYTES
 
-KEYS_LIMIT_S: Final = 15.0
+KEYS_TIMEOUT_S: Final = 15.0
 """Timeout for a rotation of the shared keys to finish, in seconds."""
 
 
@@ -37,7 +37,7 @@ async def create_token(call: Call[TokenRequest]) -> NewToken:
     """Create a single-use token that lets one machine join the cluster."""
     context = call.context
     # A token contains the CA's fingerprint, so it would be useless if the CA is about to be replaced.
-    if await wait_for(context, keys_settled, KEYS_LIMIT_S) != "done":
+    if await wait_for(context, keys_settled, KEYS_TIMEOUT_S) != "done":
         raise TemporarilyRefused(Refused([error("token_must_wait", where="cluster")]))
     secret, fingerprint = context.entropy(SECRET_BYTES), context.signer.fingerprint()
 

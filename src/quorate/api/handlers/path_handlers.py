@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.api.call import Call, always_met, one_change
 from quorate.control.cluster import alert_receivers
-from quorate.files.path_uses import CHANGE_LIMIT_S, REFUSED, path_refusal
+from quorate.files.path_uses import CHANGE_TIMEOUT_S, REFUSED, path_refusal
 from quorate.model.base import replace
 from quorate.model.problems import warning
 from quorate.model.resources.path_use import PathUse
@@ -25,7 +25,7 @@ async def with_path_warning(
     answer: ChangeResponse, definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]
 ) -> ChangeResponse:
     """Add a warning to the response if a path in `values` is unsafe for root to use."""
-    reason = await path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_LIMIT_S))
+    reason = await path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_TIMEOUT_S))
     return replace(answer, warnings=(*answer.warnings, warning("path_unsafe", reason=reason))) if reason else answer
 
 

@@ -17,9 +17,9 @@ from quorate.schema.alerts import AlertTest
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 
 USUAL_LINES: Final = 30
-LOG_LIMIT_S: Final = 6.0
+LOG_TIMEOUT_S: Final = 6.0
 """Timeout for another node's log lines. That node may have to start its worker process first."""
-OWN_LOG_LIMIT_S: Final = 15.0
+OWN_LOG_TIMEOUT_S: Final = 15.0
 """Timeout for this node's log lines. Clients time out after 20 s."""
 
 
@@ -53,13 +53,13 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
         request = ResourceLogRequest(resource=resource, limit=limit, after_us=after_us.get(node.node, 0))
         if node.node == context.node:
             try:
-                async with asyncio.timeout(OWN_LOG_LIMIT_S):
+                async with asyncio.timeout(OWN_LOG_TIMEOUT_S):
                     return await context.read_resource_log(request)
             except (Refused, TimeoutError):
                 return None  # the lines of the other nodes are still useful
         if node.node not in view.authority.up():
             return None
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/resource-log", encode(request), LOG_LIMIT_S)
+        answer = await call.ask(node, f"/v1/nodes/{node.node}/resource-log", encode(request), LOG_TIMEOUT_S)
         try:
             return decode(answer, ResourceLog, node.name) if answer is not None else None
         except Damaged:

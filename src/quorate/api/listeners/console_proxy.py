@@ -36,7 +36,7 @@ MAX_FROM_ADDRESS: Final = 60
 Above the limit, the longest-idle connection is closed. An open page gets a keepalive every second, so clients that
 merely open connections lose theirs first."""
 CHUNK_BYTES: Final = 65_536
-START_LIMIT_S: Final = 15.0
+START_TIMEOUT_S: Final = 15.0
 """How long a browser waits for the console to start, in seconds."""
 START_CHECK_INTERVAL_S: Final = 0.05
 
@@ -132,7 +132,7 @@ class ConsoleProxy:
                 now_s = asyncio.get_running_loop().time()
                 if deadline_s is None:
                     self._start_console()
-                    deadline_s = now_s + START_LIMIT_S
+                    deadline_s = now_s + START_TIMEOUT_S
                 elif now_s >= deadline_s:
                     self.start_has_failed = True
                     raise

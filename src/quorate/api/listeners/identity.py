@@ -24,7 +24,7 @@ from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, lo
 from quorate.model.base import LocalValue
 from quorate.runtime.overriding import override
 
-UNIDENTIFIED_LIMIT_S: Final = 10.0
+UNAUTHENTICATED_TIMEOUT_S: Final = 10.0
 """Maximum lifetime of an unauthenticated connection, in seconds. Long enough to join, but too short to tie up many
 connections."""
 
@@ -91,7 +91,7 @@ class CallerProtocol(TimedProtocol):
         self.app_state = {**self.app_state, "caller": caller, "closed": self._closed}
         self.caller, self.connected_s = caller, self.loop.time()
         if not caller.name and not caller.is_console:
-            self._unidentified_limit = self.loop.call_later(UNIDENTIFIED_LIMIT_S, transport.close)
+            self._unidentified_limit = self.loop.call_later(UNAUTHENTICATED_TIMEOUT_S, transport.close)
         elif self.unidentified is not None:
             self.unidentified.identified(transport.get_extra_info("socket").fileno())
             self._close_oldest_connection()

@@ -35,7 +35,7 @@ from quorate.model.problems import Problem, error
 from quorate.runtime.tasks import start_supervised, start_task
 
 BACKLOG: Final = 128
-STOP_LIMIT_S: Final = 2.0
+STOP_TIMEOUT_S: Final = 2.0
 """Grace period for unfinished requests when the daemon stops, in seconds."""
 
 LISTEN_AGAIN_S: Final = 5.0
@@ -263,7 +263,7 @@ class ApiServer:
             connection.shutdown()
         unfinished = {task for state in states for task in state.tasks}
         if unfinished:
-            _, late = await asyncio.wait(unfinished, timeout=STOP_LIMIT_S)
+            _, late = await asyncio.wait(unfinished, timeout=STOP_TIMEOUT_S)
             for task in late:
                 task.cancel()
         for connection in [one for state in states for one in state.connections]:

@@ -32,7 +32,7 @@ connection leaks, and asyncio offers no way to wait for this."""
 CLOSING_ROUNDS: Final = 4
 """Event loop iterations that asyncio needs to close a connection after shutdown."""
 
-HANDSHAKE_LIMIT_S: Final = 3.0
+HANDSHAKE_TIMEOUT_S: Final = 3.0
 """Timeout for the TLS handshake, in seconds."""
 
 _IP_FREEBIND: Final = 15
@@ -169,7 +169,7 @@ async def serve_tls(
     loop = asyncio.get_running_loop()
 
     def begin_tls() -> SSLProtocol:
-        options: dict[str, Any] = {"waiter": None, "server_side": True, "ssl_handshake_timeout": HANDSHAKE_LIMIT_S}
+        options: dict[str, Any] = {"waiter": None, "server_side": True, "ssl_handshake_timeout": HANDSHAKE_TIMEOUT_S}
         return _TlsConnection(loop, make_protocol(), tls, **options)
 
     return await loop.create_server(begin_tls, sock=listener, backlog=ACCEPT_BATCH)

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.client import AsyncCluster, CallFailed
-from quorate.client.connection import FORECAST_LIMIT_S
+from quorate.client.connection import FORECAST_TIMEOUT_S
 from quorate.model.base import LocalValue, replace
 from quorate.model.base import replace as with_fields
 from quorate.model.problems import Problem, Refused
@@ -31,7 +31,7 @@ RETRY_S: Final = 0.5
 READ_SHARE: Final = 0.25
 """The largest share of the time in which a node works for this screen. In large clusters, one read takes seconds."""
 FORECAST_SHARE: Final = 0.1
-ANSWER_LIMIT_S: Final = 5.0
+ANSWER_TIMEOUT_S: Final = 5.0
 """After this time without an answer to a small request, the connection counts as lost."""
 
 
@@ -96,7 +96,7 @@ class Feed:
 
     async def _is_current(self) -> bool:
         """Ask for the nodes alone, and return True if nothing has changed since the last full read."""
-        found = await self._cluster.fetch(NodeList, "nodes", answer_limit_s=ANSWER_LIMIT_S)
+        found = await self._cluster.fetch(NodeList, "nodes", answer_limit_s=ANSWER_TIMEOUT_S)
         assert self.answers is not None
         status = self.answers.status
         if _position(found.as_of) != _position(status.as_of) or found.nodes != status.nodes:
@@ -111,7 +111,7 @@ class Feed:
             self._is_new.clear()
             began_s = time.monotonic()
             with contextlib.suppress(CallFailed, Refused):  # the other requests say so
-                self.forecast = await self._cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_LIMIT_S)
+                self.forecast = await self._cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_TIMEOUT_S)
                 self._updated()
             await asyncio.sleep((time.monotonic() - began_s) * (1 / FORECAST_SHARE - 1))
 
@@ -140,9 +140,9 @@ def _position(as_of: AsOf) -> tuple[str, int, int]:
     return as_of.answered_by, as_of.generation, as_of.revision
 
 
-async def _is_set(event: asyncio.Event, limit_s: float) -> bool:
+async def _is_set(event: asyncio.Event, timeout_s: float) -> bool:
     """Wait until the event is set, but not longer than the limit."""
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(limit_s):
+        async with asyncio.timeout(timeout_s):
             return await event.wait()
     return False

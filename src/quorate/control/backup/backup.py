@@ -26,7 +26,7 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
 
-READ_LIMIT_S: Final = 15.0
+READ_TIMEOUT_S: Final = 15.0
 LEFT_OUT: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
 """Key prefixes that are excluded from backups."""
 
@@ -40,7 +40,7 @@ async def take_backup(
     secret values are omitted.
     """
     cluster = cluster_record(context.view).record
-    snapshot = await read_store(context, prefixes=("",), timeout_s=READ_LIMIT_S)
+    snapshot = await read_store(context, prefixes=("",), timeout_s=READ_TIMEOUT_S)
     snapshot = replace(snapshot, items=tuple(item for item in snapshot.items if not item.key.startswith(LEFT_OUT)))
     node, at = node_name(context.view, context.node), context.wall_time()
 

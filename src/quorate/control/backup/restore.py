@@ -55,7 +55,7 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import read_archive
 
-OFFLINE_LIMIT_S: Final = 60.0
+OFFLINE_TIMEOUT_S: Final = 60.0
 MAX_PARTS: Final = 1000
 FAILURES: Final = (Refused, TemporarilyRefused, ChangeOutcomeUnknown)
 
@@ -198,8 +198,8 @@ async def _stop(context: Context, group: GroupSpec, change_context: ChangeContex
     begun = await start_change(
         context, lambda view, change_context: group_offline(view, group.id, change_context), change_context
     )
-    if await wait_for(context, until_offline(group.id), OFFLINE_LIMIT_S, begun.revision) != "done":
-        late = error("group_did_not_stop", where=group.name, group=group.name, limit=f"{OFFLINE_LIMIT_S:.0f}")
+    if await wait_for(context, until_offline(group.id), OFFLINE_TIMEOUT_S, begun.revision) != "done":
+        late = error("group_did_not_stop", where=group.name, group=group.name, limit=f"{OFFLINE_TIMEOUT_S:.0f}")
         raise TemporarilyRefused(Refused([late]))
 
 

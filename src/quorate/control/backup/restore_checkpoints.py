@@ -23,7 +23,7 @@ from quorate.model.records import Put, guard
 from quorate.model.resources.workload import ResourceSpec
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
 
-WRITE_LIMIT_S: Final = 10.0
+WRITE_TIMEOUT_S: Final = 10.0
 
 
 def saved_file_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> list[Problem]:
@@ -73,11 +73,11 @@ async def _put(
     for number in range(state.chunks):
         chunk = wanted.chunks[keys.checkpoint_chunk(spec.id, point.id, state.slot, number)]
         put = Put(keys.checkpoint_chunk(spec.id, point.id, slot, number), chunk)
-        if not (await context.store.commit(guards, [put], timeout_s=WRITE_LIMIT_S)).succeeded:
+        if not (await context.store.commit(guards, [put], timeout_s=WRITE_TIMEOUT_S)).succeeded:
             raise Refused([error("restore_unfinished", where=spec.name)])
     most = max(state.chunks, there.record.most if there is not None else 0)
     made = replace(state, slot=slot, begun_chunks=most, problem="", node=0)
     state_guards = with_damaged_revisions(view, (guard(key, there),))
-    done = await context.store.commit((*guards, *state_guards), [Put(key, encode(made))], timeout_s=WRITE_LIMIT_S)
+    done = await context.store.commit((*guards, *state_guards), [Put(key, encode(made))], timeout_s=WRITE_TIMEOUT_S)
     if not done.succeeded:
         raise Refused([error("restore_unfinished", where=spec.name)])

@@ -41,7 +41,7 @@ from quorate.schema.alerts import (
     NewAlertReceiver,
 )
 
-TEST_LIMIT_S: Final = 15.0
+TEST_TIMEOUT_S: Final = 15.0
 """The timeout for a test message, in seconds. Clients wait slightly longer for the response."""
 SETTINGS: Final = ("way", "target", "severity", "kinds", "server", "sender", "user", "alive_every_s", "managed_by")
 """The settings of a receiver, except for its secrets."""
@@ -241,8 +241,8 @@ def _delivery(view: ClusterView, name: str, told: Delivery) -> AlertDelivery:
     )
 
 
-async def check_receiver(context: Context, name: str, limit_s: float = TEST_LIMIT_S) -> AlertTest:
-    """Send a test message from this node. The receiver must respond within `limit_s` seconds.
+async def check_receiver(context: Context, name: str, timeout_s: float = TEST_TIMEOUT_S) -> AlertTest:
+    """Send a test message from this node. The receiver must respond within `timeout_s` seconds.
 
     Raises Refused if there is no such receiver, or if its secrets cannot be decrypted.
     """
@@ -266,8 +266,8 @@ async def check_receiver(context: Context, name: str, limit_s: float = TEST_LIMI
         text=f"{cluster}: this is a test of the alerts, sent by {node}",
     )
     try:
-        async with asyncio.timeout(limit_s):
+        async with asyncio.timeout(timeout_s):
             why = await context.alert_sender.send(receiver, secrets, message)
     except TimeoutError:
-        why = f"no response within {limit_s:g} s"
+        why = f"no response within {timeout_s:g} s"
     return AlertTest(receiver=receiver.name, answered_by=node, succeeded=not why, problem=why)

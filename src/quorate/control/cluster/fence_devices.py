@@ -257,22 +257,24 @@ async def check_device(context: Context, name: str) -> FenceTest:
     """
     view = context.view
     device = find_device(view, name)
-    limit_s = float(device.timeout_s)
+    timeout_s = float(device.timeout_s)
     try:
         secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
     except CannotOpen as problem:
         refusal = error("fence_secret_unreadable", where="secrets", device=device.name, why=problem)
         raise Refused([refusal]) from problem
-    answer = await context.agents.call(device.agent, agent_inputs(device, secrets, 0, "", "monitor"), limit_s)
+    answer = await context.agents.call(device.agent, agent_inputs(device, secrets, 0, "", "monitor"), timeout_s)
     checks = [FenceCheck(action="monitor", succeeded=answer.status == 0, found=_answer_words(answer, "answers"))]
     for number in sorted(map(int, device.plugs)):
         node = node_name(view, number)
-        answer = await context.agents.call(device.agent, agent_inputs(device, secrets, number, node, "status"), limit_s)
+        answer = await context.agents.call(
+            device.agent, agent_inputs(device, secrets, number, node, "status"), timeout_s
+        )
         checks.append(_plug_check(view, number, answer))
     if len(device.plugs) > 1 and all(check.found == "on" for check in checks[1:]):
         # An agent for a single machine, such as fence_ipmilan, ignores the plug and would fence the wrong node.
         inputs = agent_inputs(replace(device, plugs={"0": NO_PLUG}), secrets, 0, NO_PLUG, "status")
-        if (await context.agents.call(device.agent, inputs, limit_s)).status == 0:
+        if (await context.agents.call(device.agent, inputs, timeout_s)).status == 0:
             found = "the agent ignores the plug, and would power off the wrong machine; create one device for each node"
             checks.append(FenceCheck(action="status", succeeded=False, found=found))
     # Some single-plug agents exit with 2 from "monitor" if the plug is off, so only the plug checks count.

@@ -32,13 +32,13 @@ CommandWithSnapshot = Callable[[ClusterView, Snapshot, ChangeContext], Change[A]
 MAX_ATTEMPTS: Final = 100
 """The number of conflicts after which `execute` gives up. Each means that another change won the race."""
 
-CATCH_UP_LIMIT_S: Final = 5.0
+CATCH_UP_TIMEOUT_S: Final = 5.0
 """The timeout for the cache to catch up with a conflicting change."""
 
-SETTLE_LIMIT_S: Final = 5.0
+COMMIT_TIMEOUT_S: Final = 5.0
 """The timeout for finding out whether a transaction was committed."""
 
-ABSENCE_LIMIT_S: Final = 2.0
+UNAVAILABLE_RETRY_S: Final = 2.0
 """How long a change is retried while the store is unavailable, before it is refused.
 
 This also happens in a healthy cluster: during a leader election, or while one of two voters restarts for new keys."""
@@ -214,10 +214,10 @@ async def read_store(
 ) -> Snapshot:
     """Read keys and prefixes from the store. Raise TemporarilyRefused if it is unavailable.
 
-    `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for `ABSENCE_LIMIT_S`.
+    `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for `UNAVAILABLE_RETRY_S`.
     """
     now = asyncio.get_running_loop().time
-    refuses_at_s = now() + ABSENCE_LIMIT_S
+    refuses_at_s = now() + UNAVAILABLE_RETRY_S
     while True:
         try:
             return await context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
@@ -235,9 +235,9 @@ def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRef
 async def _commit(context: Context, change: Change[A]) -> Committed:
     """Send the transaction to the store, and retry until its outcome is known."""
     now = asyncio.get_running_loop().time
-    unknown, refuses_at_s = False, now() + ABSENCE_LIMIT_S
+    unknown, refuses_at_s = False, now() + UNAVAILABLE_RETRY_S
     try:
-        async with asyncio.timeout(SETTLE_LIMIT_S):
+        async with asyncio.timeout(COMMIT_TIMEOUT_S):
             while True:
                 try:
                     return await context.store.commit(change.guards, change.writes)
@@ -277,7 +277,7 @@ async def wait_for_replica(context: Context, revision: int, *, is_required: bool
     On timeout, raise TemporarilyRefused, or return if `is_required` is false.
     """
     try:
-        async with asyncio.timeout(CATCH_UP_LIMIT_S):
+        async with asyncio.timeout(CATCH_UP_TIMEOUT_S):
             while context.view.position.revision < revision:
                 await context.changes.wait_for_change()
     except TimeoutError as problem:

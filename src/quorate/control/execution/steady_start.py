@@ -35,7 +35,7 @@ online."""
 
 
 async def wait_until_steady(
-    context: Context, started: str, condition: Condition, limit_s: float, revision: int = 0
+    context: Context, started: str, condition: Condition, timeout_s: float, revision: int = 0
 ) -> Outcome:
     """Like `wait_for`, but return `done` only if the started programs are still running after `STEADY_S`.
 
@@ -49,7 +49,7 @@ async def wait_until_steady(
         return "pending" if outcome == "done" and any(awaited) else outcome
 
     clock = asyncio.get_running_loop()
-    end_s = clock.time() + limit_s
+    end_s = clock.time() + timeout_s
     while True:
         outcome = await wait_for(context, is_ready, max(end_s - clock.time(), 0.0), revision)
         starts = _recent_starts(context, context.view, started)
@@ -65,7 +65,7 @@ async def wait_until_steady(
             return "done" if left_s >= STEADY_S and not context.changes.closed else "pending"
 
 
-async def try_new_checks(context: Context, changed: str, limit_s: float, *, until_passed: bool) -> list[Problem]:
+async def try_new_checks(context: Context, changed: str, timeout_s: float, *, until_passed: bool) -> list[Problem]:
     """Wait briefly for the health checks of a group or resource that have never passed. Return a warning for each.
 
     The wait ends with the first result of each check, or with its first success if `until_passed` is True.
@@ -80,7 +80,7 @@ async def try_new_checks(context: Context, changed: str, limit_s: float, *, unti
                 return "pending"
         return "done"
 
-    await wait_for(context, are_tried, min(limit_s, NEW_CHECK_S))
+    await wait_for(context, are_tried, min(timeout_s, NEW_CHECK_S))
     view = context.view
     return [one for spec in _members(view, changed) for one in check_warnings(view, spec, resource_fact(view, spec))]
 

@@ -50,7 +50,7 @@ MAX_WAIT_S = 3600.0
 POLL_INTERVAL_S = 0.05
 
 
-async def wait_for(context: Context, condition: Condition, limit_s: float, revision: int = 0) -> Outcome:
+async def wait_for(context: Context, condition: Condition, timeout_s: float, revision: int = 0) -> Outcome:
     """Return the outcome of an operation, or `pending` on timeout.
 
     The condition is evaluated only after the cache has reached `revision`, the revision of the change. An older cache
@@ -62,7 +62,7 @@ async def wait_for(context: Context, condition: Condition, limit_s: float, revis
 
     outcome = check()
     try:
-        async with asyncio.timeout(min(limit_s, MAX_WAIT_S)):
+        async with asyncio.timeout(min(timeout_s, MAX_WAIT_S)):
             while outcome == "pending" and not context.changes.closed:
                 await context.changes.wait_for_change()
                 outcome = check()
@@ -71,13 +71,13 @@ async def wait_for(context: Context, condition: Condition, limit_s: float, revis
     return outcome
 
 
-async def wait_until_silent(context: Context, node: int, limit_s: float) -> Outcome:
+async def wait_until_silent(context: Context, node: int, timeout_s: float) -> Outcome:
     """Wait until the node's sentinel stops sending heartbeats.
 
     The sentinel is the last process of a node to exit.
     """
     try:
-        async with asyncio.timeout(min(limit_s, MAX_WAIT_S)):
+        async with asyncio.timeout(min(timeout_s, MAX_WAIT_S)):
             while True:
                 report = context.report()
                 if report is not None and all(heard.silent for heard in report.heard if heard.peer.node == node):

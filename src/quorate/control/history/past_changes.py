@@ -38,7 +38,7 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.records import Snapshot
 from quorate.schema.history import PastChange, PastChanges
 
-READ_LIMIT_S: Final = 15.0
+READ_TIMEOUT_S: Final = 15.0
 
 
 class RecordedChange(LocalValue):
@@ -88,7 +88,7 @@ async def read_history(context: Context) -> ChangeHistory:
 
     Raises TemporarilyRefused if the store cannot be read, and Refused if a record is corrupt.
     """
-    snapshot = await read_store(context, (keys.HISTORY_FLOOR,), ("spec/", keys.AUDIT, keys.PAST), READ_LIMIT_S)
+    snapshot = await read_store(context, (keys.HISTORY_FLOOR,), ("spec/", keys.AUDIT, keys.PAST), READ_TIMEOUT_S)
     try:
         return _build_history(snapshot)
     except Damaged as damaged:
@@ -225,7 +225,7 @@ async def list_history(context: Context, part: ListPart, about: str, text: str =
     Raises Refused or TemporarilyRefused.
     """
     wanted = part.limit or LIMIT_DEFAULT
-    snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=READ_LIMIT_S)
+    snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=READ_TIMEOUT_S)
     before = _revision_of(snapshot, part.after) if part.after else None
     found, damaged, total, names = list[PastChange](), list[str](), 0, _names_of(context.view, about)
     for item in sorted(snapshot.items, key=lambda item: item.mod_revision, reverse=True):

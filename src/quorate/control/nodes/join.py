@@ -31,7 +31,7 @@ from quorate.model.versions import Software
 from quorate.wire.join_token import SECRET_BYTES, secret_hash
 
 MAX_NODES: Final = 64
-CLOCK_DIFFERENCE_LIMIT_S: Final = 23 * 3600
+MAX_CLOCK_SKEW_S: Final = 23 * 3600
 """The maximum clock skew. A new certificate is backdated by 24 hours, so with more skew a node would reject it."""
 LATEST_TIME_S: Final = 2e11
 """Python cannot format a time after the year 9999."""
@@ -123,7 +123,7 @@ def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Pro
     problems = []
     if token.expires_s < at_s:
         problems.append(error("token_expired", where="token", at=utc_text(token.expires_s), now=utc_text(at_s)))
-    if machine_s and not abs(machine_s - at_s) <= CLOCK_DIFFERENCE_LIMIT_S:
+    if machine_s and not abs(machine_s - at_s) <= MAX_CLOCK_SKEW_S:
         now = utc_text(machine_s) if 0 < machine_s < LATEST_TIME_S else "an impossible time"
         problems.append(error("clock_differs", where="clock", now=now, cluster=utc_text(at_s)))
     return problems

@@ -18,7 +18,7 @@ from quorate.model.base import decode
 from quorate.model.problems import Refused, error, quoted
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView
 
-READ_LIMIT_S: Final = 15.0
+READ_TIMEOUT_S: Final = 15.0
 MONTH_PATTERN: Final = "^20[0-9]{2}-(0[1-9]|1[0-2])$"
 
 
@@ -35,7 +35,7 @@ async def list_availability(context: Context, month: str | None) -> Availability
         raise Refused([error("month_form", where="month", month=quoted(name))])
     begin_s, end_s = month_span_s(zone, name)
     found = []
-    for item in (await read_store(context, prefixes=(keys.AVAILABILITY,), timeout_s=READ_LIMIT_S)).items:
+    for item in (await read_store(context, prefixes=(keys.AVAILABILITY,), timeout_s=READ_TIMEOUT_S)).items:
         known = view.groups.get(item.key.removeprefix(keys.AVAILABILITY))
         if known is None:
             continue

@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-IDLE_LIMIT_S: Final = 60.0
+IDLE_TIMEOUT_S: Final = 60.0
 """How long a node without any group keeps its incarnation after its lease has expired, in seconds.
 
 With its incarnation, the node can still acknowledge the coordinator, so that the others can resume without the store
 (rule 4)."""
-SETTLING_LIMIT_S: Final = 2.0
+SETTLING_TIMEOUT_S: Final = 2.0
 """Seconds in which the kernel must report that everything is frozen or dead. Otherwise the incarnation ends.
 
 This time may be longer than G. Once the freeze is requested, a process runs no code of its own, as after SIGKILL.
@@ -45,12 +45,12 @@ class Suspension:
 
         Return None if it has groups and none allows suspension.
         """
-        groups = frozenset(group for group, limit_s in limits.items() if limit_s > 0.0)
-        return Suspension(since, groups, not limits, now + SETTLING_LIMIT_S) if groups or not limits else None
+        groups = frozenset(group for group, timeout_s in limits.items() if timeout_s > 0.0)
+        return Suspension(since, groups, not limits, now + SETTLING_TIMEOUT_S) if groups or not limits else None
 
     def deadline(self, limits: Limits) -> float:
         """Return when the next group must be killed, or the whole incarnation must end."""
-        first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_LIMIT_S)
+        first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_TIMEOUT_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 
     def keeping(self, limits: Limits, now: float) -> frozenset[str]:
@@ -59,8 +59,8 @@ class Suspension:
 
     def reduced_to(self, groups: frozenset[str], now: float) -> Suspension:
         """Return the suspension in which all groups except these are being killed."""
-        return replace(self, groups=groups, settle_by=self.settle_by or now + SETTLING_LIMIT_S)
+        return replace(self, groups=groups, settle_by=self.settle_by or now + SETTLING_TIMEOUT_S)
 
     def is_over(self, now: float) -> bool:
         """Return True if nothing is left for which the node could wait."""
-        return not self.groups and (not self.is_idle or now >= self.since + IDLE_LIMIT_S)
+        return not self.groups and (not self.is_idle or now >= self.since + IDLE_TIMEOUT_S)

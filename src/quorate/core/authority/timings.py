@@ -139,7 +139,7 @@ class Timings:
         return min(0.25, self.lease_s / 5)
 
     @property
-    def store_read_limit_s(self) -> float:
+    def store_read_timeout_s(self) -> float:
         """Election + 30 ms: the timeout of one read from the store.
 
         A request is lost if an etcd member forwarded it to a leader that then died. It must be retried while the lease
@@ -148,12 +148,12 @@ class Timings:
         return self.store_election_s + 0.03
 
     @property
-    def store_commit_limit_s(self) -> float:
+    def store_commit_timeout_s(self) -> float:
         """1.2 x election + 20 ms: the timeout after which a transaction's outcome counts as unknown (rule 8)."""
         return 1.2 * self.store_election_s + 0.02
 
     @property
-    def connect_limit_s(self) -> float:
+    def connect_timeout_s(self) -> float:
         """max(250 ms, 0.9 x election): the timeout for connecting to an etcd member, including the TLS handshake.
 
         It is shorter than the read timeout, so that an unreachable member leaves time to try the next one.

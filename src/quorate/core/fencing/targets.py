@@ -89,7 +89,7 @@ def wait_before_fencing_s(view: ClusterView, target: Target, timings: Timings) -
     if not target.suspicion:
         return 0.0
     blocked_pairs = any(node == target.node for _, node in view.blocked_pairs)
-    return timings.lease_s if blocked_pairs else 2 * timings.store_commit_limit_s
+    return timings.lease_s if blocked_pairs else 2 * timings.store_commit_timeout_s
 
 
 def action_in(level: Level, device: FenceDevice) -> FenceAction:

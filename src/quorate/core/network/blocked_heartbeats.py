@@ -90,8 +90,8 @@ class BlockedPairTimers:
     def __init__(self) -> None:
         self._since: dict[tuple[Pair, tuple[str, str], tuple[str, str]], float] = {}
 
-    def look(self, view: ClusterView, now: float, limit_s: float) -> frozenset[Pair]:
-        """Return the pairs whose heartbeats have been blocked for `limit_s` seconds.
+    def look(self, view: ClusterView, now: float, timeout_s: float) -> frozenset[Pair]:
+        """Return the pairs whose heartbeats have been blocked for `timeout_s` seconds.
 
         An admission restarts the count.
         """
@@ -100,7 +100,7 @@ class BlockedPairTimers:
             for pair in find_blocked_pairs(view) | find_blocked_joiners(view)
         }
         self._since = {key: self._since.get(key, now) for key in found}
-        return frozenset(pair for (pair, _, _), since in self._since.items() if now - since >= limit_s)
+        return frozenset(pair for (pair, _, _), since in self._since.items() if now - since >= timeout_s)
 
 
 def _membership_state(view: ClusterView, node: int) -> tuple[str, str]:

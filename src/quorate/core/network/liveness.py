@@ -52,7 +52,7 @@ class PeerMonitor:
         self._paces, self._quickest_s = paces, paces.quickest_s
         self._due = 0.0
 
-    def _limit_s(self, peer: Peer) -> float:
+    def _suspicion_s(self, peer: Peer) -> float:
         """Return the suspicion time between this node and `peer`."""
         return self._paces.of(peer.node).suspicion_s
 
@@ -66,7 +66,7 @@ class PeerMonitor:
             self._forget_previous(heartbeat.sender)
             return True
         peer_heartbeat.by_network[network] = (now, heartbeat.serial)
-        was_silent = peer_heartbeat.silent_s(now) >= self._limit_s(heartbeat.sender)
+        was_silent = peer_heartbeat.silent_s(now) >= self._suspicion_s(heartbeat.sender)
         peer_heartbeat.at = now
         if heartbeat.serial <= peer_heartbeat.heartbeat.serial:
             return was_silent
@@ -99,7 +99,7 @@ class PeerMonitor:
 
     def silent(self, now: float) -> tuple[Peer, ...]:
         """Return the monitored peers that were heard on no network for the suspicion time (design §4 rule 5)."""
-        return tuple(peer for peer in self._watched if now - self._last(peer) >= self._limit_s(peer))
+        return tuple(peer for peer in self._watched if now - self._last(peer) >= self._suspicion_s(peer))
 
     def deadline(self, now: float) -> float | None:
         """Return when the caller must check for silent peers again. No monitored peer becomes silent before.
@@ -108,7 +108,7 @@ class PeerMonitor:
         after every datagram: with 64 nodes, recalculating it each time took a third of a coordinator's CPU time.
         """
         if self._due <= now + self._quickest_s:
-            due = [self._last(peer) + self._limit_s(peer) for peer in self._watched]
+            due = [self._last(peer) + self._suspicion_s(peer) for peer in self._watched]
             self._due = min((when for when in due if when > now), default=0.0)
         return self._due or None
 
@@ -127,7 +127,7 @@ class PeerMonitor:
         return {
             peer: one.heartbeat
             for peer, one in self._latest_heartbeats.items()
-            if now < one.excused_until or one.silent_s(now) < self._limit_s(peer)
+            if now < one.excused_until or one.silent_s(now) < self._suspicion_s(peer)
         }
 
     def alive_networks(self, node: int, now: float) -> tuple[str, ...]:

@@ -153,20 +153,20 @@ class PeerSessions:
         sent_at: float,
         network: str,
         now: float,
-        limit_s: float,
+        suspicion_s: float,
     ) -> Receipt:
-        """Decide what a heartbeat of `node` proves. `limit_s` is the suspicion time between the two nodes."""
+        """Decide what a heartbeat of `node` proves. `suspicion_s` is the suspicion time between the two nodes."""
         peer = self._peers.setdefault(node, _Peer())
         if envelope.session == peer.current:
             session = peer.sessions[peer.current]
             if not self._is_new(envelope, session, network):
                 return Receipt(proves_peer_alive=False, answer=False)
             session.received[network] = (sent_at, now)
-            if not self._is_fresh(envelope, now, limit_s):
+            if not self._is_fresh(envelope, now, suspicion_s):
                 return Receipt(proves_peer_alive=False, answer=False)
             self._proved(session, envelope, sender_identity, now)
             return Receipt(proves_peer_alive=True, answer=False)
-        return self._from_another(peer, envelope, node, sender_identity, sent_at, network, now, limit_s)
+        return self._from_another(peer, envelope, node, sender_identity, sent_at, network, now, suspicion_s)
 
     def acknowledgement(self, envelope: Envelope, node: int, network: str) -> bool:
         """Return True if an acknowledgement of `node` is new, and comes from the session that counts.
@@ -192,9 +192,9 @@ class PeerSessions:
         return True
 
     @staticmethod
-    def _is_fresh(envelope: Envelope, now: float, limit_s: float) -> bool:
-        """Return True if the heartbeat left its sender at most about `limit_s` seconds ago."""
-        return _is_echo(envelope, now) and now - envelope.echo_sent_at - envelope.echo_held_us / 1e6 <= limit_s
+    def _is_fresh(envelope: Envelope, now: float, suspicion_s: float) -> bool:
+        """Return True if the heartbeat left its sender at most about `suspicion_s` seconds ago."""
+        return _is_echo(envelope, now) and now - envelope.echo_sent_at - envelope.echo_held_us / 1e6 <= suspicion_s
 
     @staticmethod
     def _proved(session: _Session, envelope: Envelope, sender_identity: SenderIdentity, now: float) -> None:
@@ -211,18 +211,18 @@ class PeerSessions:
         sent_at: float,
         network: str,
         now: float,
-        limit_s: float,
+        suspicion_s: float,
     ) -> Receipt:
         """Decide what a heartbeat proves that comes from a session other than the peer's current one."""
         current = peer.sessions.get(peer.current)
         current_is_alive = current is not None and now - current.proved_at <= self._required_silence_s(
-            peer, envelope, now, limit_s
+            peer, envelope, now, suspicion_s
         )
         refused = (
             current_is_alive and current is not None and sender_identity.boot_id != current.sender_identity.boot_id
         )
         proved = envelope.to_session == self.own and _is_echo(envelope, now)
-        proved = fresh = proved and now - envelope.echo_sent_at <= limit_s
+        proved = fresh = proved and now - envelope.echo_sent_at <= suspicion_s
         if proved and current is not None and envelope.echo_sent_at <= current.echoed:
             # The datagram was on its way when the next session proved itself, or both sessions echo the same heartbeat.
             # So the datagram does not prove that its session is the newer one.
@@ -236,7 +236,10 @@ class PeerSessions:
                 refused_session = peer.sessions.setdefault(
                     envelope.session, _Session(sender_identity, now, now, refused=True)
                 )
-                if self._is_new(envelope, refused_session, network) and now - refused_session.first_proved_at > limit_s:
+                if (
+                    self._is_new(envelope, refused_session, network)
+                    and now - refused_session.first_proved_at > suspicion_s
+                ):
                     peer.claimed_at = now
             elif refused and _is_claimed_twice(peer, now) and self._is_new_of_refused(peer, envelope, network):
                 peer.claimed_at = now  # the refused session is still alive, although no reply reaches it
@@ -248,7 +251,7 @@ class PeerSessions:
         if current is not None and current_is_alive:
             # A machine that reboots within the suspicion time seems to be alive beside its previous boot, for at most
             # that time.
-            lasts = now - session.first_proved_at > limit_s
+            lasts = now - session.first_proved_at > suspicion_s
             twice = session.replaced or (refused and (lasts or _is_claimed_twice(peer, now)))
             if twice:
                 peer.claimed_at = now
@@ -272,7 +275,7 @@ class PeerSessions:
         return session is not None and session.refused and self._is_new(envelope, session, network)
 
     @staticmethod
-    def _required_silence_s(peer: _Peer, envelope: Envelope, now: float, limit_s: float) -> float:
+    def _required_silence_s(peer: _Peer, envelope: Envelope, now: float, suspicion_s: float) -> float:
         """Return how many seconds the current session must be silent before the sender's session may replace it.
 
         If two machines claim the node, the refused one waits longer, because the sentinel of the other may only be
@@ -280,7 +283,7 @@ class PeerSessions:
         """
         session = peer.sessions.get(envelope.session)
         waits = session is not None and session.refused and _is_claimed_twice(peer, now)
-        return max(limit_s, CLAIM_KEPT_S) if waits else limit_s
+        return max(suspicion_s, CLAIM_KEPT_S) if waits else suspicion_s
 
     def _prefers(self, node: int, other: _Session, current: _Session) -> bool:
         """Return True if `other` must replace the `current` session while both are alive.

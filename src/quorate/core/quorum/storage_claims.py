@@ -27,7 +27,7 @@ ControlMode = Literal["hold", "stay", "release"]
 `release` means: give up control.
 """
 
-ARBITRATION_LIMIT_S: Final = 20.0
+ARBITRATION_TIMEOUT_S: Final = 20.0
 """QuorumArbitrationTimeMax: a node gives up the quorum storage if it gets no lease within this time (behaviours 02
 §8.4)."""
 
@@ -210,8 +210,8 @@ class StorageControl:
             return f"the etcd member on the quorum storage failed {self._failed_starts} times in a row"
         if self._lease_seen and now >= self._lease_at + keep_control_s(self.timings):
             return "the lease of this node has expired"
-        if not self._lease_seen and now >= self._claimed_at + ARBITRATION_LIMIT_S:
-            return f"this node got no lease within {ARBITRATION_LIMIT_S:.0f} s"
+        if not self._lease_seen and now >= self._claimed_at + ARBITRATION_TIMEOUT_S:
+            return f"this node got no lease within {ARBITRATION_TIMEOUT_S:.0f} s"
         return ""
 
     def _watch(self, now: float) -> ControlAction | None:

@@ -15,7 +15,7 @@ import socket
 from typing import Any, Final, Self
 
 NFS_VERSION: Final = 4
-CONNECTION_LIMIT_S: Final = 0.1
+CONNECTION_TIMEOUT_S: Final = 0.1
 NO_ANSWER: Final = (-errno.EIO, -errno.EINTR)
 """The return codes of a call whose connection was lost or timed out."""
 
@@ -28,10 +28,10 @@ def _library() -> ctypes.CDLL:
 class NfsFile:
     """An open file on an NFS share. Every method raises OSError on timeout."""
 
-    def __init__(self, host: str, port: int, directory: str, name: str, *, limit_s: float = 1.0) -> None:
+    def __init__(self, host: str, port: int, directory: str, name: str, *, timeout_s: float = 1.0) -> None:
         """Connect to the server and open `name` in the exported directory, creating it if necessary."""
         # libnfs waits a long time for an unreachable machine. Fail fast, so that the caller can retry.
-        socket.create_connection((host, port), timeout=CONNECTION_LIMIT_S).close()
+        socket.create_connection((host, port), timeout=CONNECTION_TIMEOUT_S).close()
         self._has_answered = True
         self._library: Any = _library()
         self._library.nfs_init_context.restype = ctypes.c_void_p
@@ -45,7 +45,7 @@ class NfsFile:
                 ctypes.c_void_p(self._library.nfs_parse_url_full(self._context, url.encode()))
             )
             self._library.nfs_set_autoreconnect(self._context, 0)
-            self._library.nfs_set_timeout(self._context, int(limit_s * 1000))
+            self._library.nfs_set_timeout(self._context, int(timeout_s * 1000))
             self._call("mount", host.encode(), directory.encode())
             try:
                 self._open(name, os.O_RDWR)

@@ -22,7 +22,7 @@ from quorate.lab.probes.nfs_file import NfsFile
 from quorate.runtime.clock import boot_time_s
 
 INTERVAL_S: Final = 0.05
-LIMIT_S: Final = 0.5
+TIMEOUT_S: Final = 0.5
 LINE: Final = "{:9d}\n"
 
 
@@ -45,7 +45,7 @@ def main(arguments: list[str]) -> None:
         while not stopped.wait(INTERVAL_S):
             began_s, result = boot_time_s(), "ok"
             try:
-                file = file or NfsFile(host, int(port), str(given.file.parent), given.file.name, limit_s=LIMIT_S)
+                file = file or NfsFile(host, int(port), str(given.file.parent), given.file.name, timeout_s=TIMEOUT_S)
                 line = LINE.format(confirmed).encode()
                 file.write(confirmed * len(line), line)
                 confirmed += 1

@@ -48,7 +48,7 @@ class Settings:
     host: str
     port: int
     every_s: float
-    limit_s: float
+    timeout_s: float
     record: Path
     question: Question
 
@@ -92,7 +92,7 @@ class Prober:
                 due_s += self._settings.every_s * (1 + math.floor((now - due_s) / self._settings.every_s))
             wakes = [] if self._stopping else [due_s]
             if self._in_flight:
-                wakes.append(self._in_flight[0].sent_s + self._settings.limit_s)
+                wakes.append(self._in_flight[0].sent_s + self._settings.timeout_s)
             for key, _ in self._selector.select(max(0.0, min(wakes) - boot_time_s())):
                 if isinstance(key.data, _Probe):
                     self._advance(key.data)
@@ -100,7 +100,7 @@ class Prober:
                     self._stopping = True
                     self._selector.unregister(self._stop_read)
             now = boot_time_s()
-            while self._in_flight and now >= self._in_flight[0].sent_s + self._settings.limit_s:
+            while self._in_flight and now >= self._in_flight[0].sent_s + self._settings.timeout_s:
                 self._decide(self._in_flight[0], "limit")
         os.close(self._file)
 

@@ -20,7 +20,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT, LabError
 from quorate.runtime.own_programs import python_module
 
-BEGIN_LIMIT_S: Final = 10.0
+START_TIMEOUT_S: Final = 10.0
 END_LIMIT_S: Final = 10.0
 
 
@@ -53,7 +53,7 @@ def probing(
 
 
 def _wait_for_begin(prober: subprocess.Popen[bytes], path: Path, size_before: int) -> None:
-    deadline_s = time.monotonic() + BEGIN_LIMIT_S
+    deadline_s = time.monotonic() + START_TIMEOUT_S
     while not (path.exists() and path.stat().st_size > size_before):
         if prober.poll() is not None or time.monotonic() >= deadline_s:
             raise LabError("prober_silent", file=path)

@@ -17,7 +17,7 @@ from quorate.files.mounts import all_mounts
 
 OWN_PROCESSES: Final = ("quorate.adapters.process.helper", "quorate-sandbox")
 """Command line fragments of the processes that belong to the facilities, not to a resource."""
-PROGRAM_LIMIT_S: Final = 10.0
+PROGRAM_TIMEOUT_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -75,13 +75,13 @@ def _units() -> Iterator[Part]:
 def _lines(kind: str, *words: str) -> Iterator[Part]:
     """Yield one item per output line of a program, or nothing if the program is missing."""
     try:
-        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=PROGRAM_LIMIT_S)
+        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
     except (OSError, subprocess.TimeoutExpired):
         return
     yield from (Part(kind, line.strip()) for line in done.stdout.splitlines() if line.strip())
 
 
 def _json(*words: str) -> list[dict[str, Any]]:
-    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=PROGRAM_LIMIT_S)
+    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
     found: list[dict[str, Any]] = json.loads(done.stdout or "[]")
     return [one for one in found if one]

@@ -21,7 +21,7 @@ from quorate.model.resources.resource_type import Manifest, complete_properties
 from quorate.runtime.own_programs import python_module
 from quorate.schema.resource_types import TypeCheck
 
-SILENCE_LIMIT_S: Final = 600.0
+RULE_TIMEOUT_S: Final = 600.0
 """Timeout for checking one rule."""
 
 
@@ -83,7 +83,7 @@ def run_trial_on(
 def _next_line(process: subprocess.Popen[bytes]) -> bytes:
     """Return a process's next output line, or nothing if it has exited. Kill it on timeout."""
     assert process.stdout is not None
-    timer = threading.Timer(SILENCE_LIMIT_S, process.kill)
+    timer = threading.Timer(RULE_TIMEOUT_S, process.kill)
     timer.start()
     try:
         return process.stdout.readline()

@@ -33,8 +33,8 @@ from quorate.schema.resource_types import TypeCheck
 GROUP: Final = "checked"
 ADDRESS: Final = "10.77.9.120"
 WRITERS: Final = 4
-WRITE_LIMIT_S: Final = 10
-READY_LIMIT_S: Final = 120.0
+WRITE_TIMEOUT_S: Final = 10
+READY_TIMEOUT_S: Final = 120.0
 """Timeout until clients can write again, or until all replicas are in sync."""
 REACTION_S: Final = 5.0
 """The typical time for a cluster to react to the loss of a node."""
@@ -44,9 +44,9 @@ CHANGES: Final = 20
 """How many writes must be acknowledged after a failure."""
 FIRST_ATTEMPTS: Final = 3
 """Maximum attempts for the first write, before any failure is injected."""
-FIRST_READ_LIMIT_S: Final = 2.0
+FIRST_READ_TIMEOUT_S: Final = 2.0
 
-_WRITE_EACH: Final = read_script(__file__, "write-each", WRITE_LIMIT_S=WRITE_LIMIT_S)
+_WRITE_EACH: Final = read_script(__file__, "write-each", WRITE_LIMIT_S=WRITE_TIMEOUT_S)
 _INSTALL: Final = read_script(__file__, "install")
 
 
@@ -104,7 +104,7 @@ class Clients:
     def try_commands(self) -> None:
         """Write and read back one number while the database is healthy. Raise LabError if a command fails."""
         number = self._write_one()
-        if number not in self._read(FIRST_READ_LIMIT_S):
+        if number not in self._read(FIRST_READ_TIMEOUT_S):
             problem = f"it does not print the number {number}, which --write has written"
             raise LabError("check_client_failed", option="--read", problem=problem)
 
@@ -112,7 +112,7 @@ class Clients:
         """Write one number and return it. Raise LabError if the command keeps failing."""
         problem = ""
         for number in itertools.islice(self._numbers, FIRST_ATTEMPTS):
-            done = self._run(f"NUMBER={number}", "timeout", str(WRITE_LIMIT_S), "sh", "-c", self._commands.write)
+            done = self._run(f"NUMBER={number}", "timeout", str(WRITE_TIMEOUT_S), "sh", "-c", self._commands.write)
             if done.returncode == 0:
                 return number
             problem = backends.error_text(done)
@@ -122,9 +122,9 @@ class Clients:
         command = self._command(*words)
         return subprocess.run(command, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
 
-    def _read(self, limit_s: float) -> set[int]:
-        """Return the numbers in the database. Retry a failing command for `limit_s`, then raise LabError."""
-        deadline_s = time.monotonic() + limit_s
+    def _read(self, timeout_s: float) -> set[int]:
+        """Return the numbers in the database. Retry a failing command for `timeout_s`, then raise LabError."""
+        deadline_s = time.monotonic() + timeout_s
         while (done := self._run("sh", "-c", self._commands.read)).returncode != 0:
             if time.monotonic() > deadline_s:
                 raise LabError("check_client_failed", option="--read", problem=backends.error_text(done))
@@ -138,13 +138,13 @@ class Clients:
         """Wait until more writes are acknowledged. Return False on timeout."""
         with self._changed:
             wanted = len(self.acknowledged) + CHANGES
-            return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, READY_LIMIT_S)
+            return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, READY_TIMEOUT_S)
 
     def lost(self) -> set[int]:
         """Return the acknowledged numbers that the current primary lacks. Raises LabError."""
         with self._changed:
             acknowledged = set(self.acknowledged)
-        return acknowledged - self._read(READY_LIMIT_S)
+        return acknowledged - self._read(READY_TIMEOUT_S)
 
     def forget(self, numbers: set[int]) -> None:
         """Exclude these numbers from later checks."""
@@ -177,7 +177,7 @@ class ReplicaTrial:
             roles = [replica.role for replica in group.replication.replicas] if group.replication is not None else []
             return group.state == "online" and sorted(roles) == [*["complete"] * (len(roles) - 1), "primary"]
 
-        self._scenario.until("all replicas follow", all_follow, READY_LIMIT_S)
+        self._scenario.until("all replicas follow", all_follow, READY_TIMEOUT_S)
         self._scenario.forget_failures()
 
     def _show(self) -> GroupView:
@@ -189,7 +189,7 @@ class ReplicaTrial:
         return "; ".join((found.headline, *found.why_not_running, *found.waits_for))
 
     def _owner(self) -> str:
-        self._scenario.until("the group is online", lambda: self._show().state == "online", READY_LIMIT_S)
+        self._scenario.until("the group is online", lambda: self._show().state == "online", READY_TIMEOUT_S)
         return self._show().owner
 
     def _others(self, node: str) -> list[str]:
@@ -252,10 +252,10 @@ class ReplicaTrial:
     def _loss_during_return(self) -> Iterator[None]:
         previous = self._owner()
         self._lab.power_off(previous)
-        self._scenario.until("another node has the group", lambda: self._owner() != previous, READY_LIMIT_S)
+        self._scenario.until("another node has the group", lambda: self._owner() != previous, READY_TIMEOUT_S)
         current = self._owner()
         self._lab.power_on(previous, PROGRAM)
-        self._scenario.until("the previous primary is back", lambda: self._is_up(previous), READY_LIMIT_S, eager=True)
+        self._scenario.until("the previous primary is back", lambda: self._is_up(previous), READY_TIMEOUT_S, eager=True)
         time.sleep(self._choose.uniform(0.0, RETURN_S))
         self._lab.power_off(current)
         self._lab.power_on(current, PROGRAM)
@@ -355,7 +355,7 @@ def _outage(
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail
     with failure():
         if not clients.can_write():
-            return f"clients could not write within {READY_LIMIT_S:.0f} s ({trial.explain()})"
+            return f"clients could not write within {READY_TIMEOUT_S:.0f} s ({trial.explain()})"
     return ""
 
 

@@ -38,11 +38,11 @@ from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem, ResourceType
 from quorate.sdk.testing import Blocked, end_if_blocked
 
-CALL_LIMIT_S: Final = 60.0
+CALL_TIMEOUT_S: Final = 60.0
 """Timeout for one method call."""
-UNWIND_LIMIT_S: Final = 10.0
+UNWIND_TIMEOUT_S: Final = 10.0
 """How long to wait for a cancelled start. A resource host also calls `terminate` if a cancelled start continues."""
-EFFECT_LIMIT_S: Final = 2.0
+EFFECT_TIMEOUT_S: Final = 2.0
 """Timeout for a program's exit to be reported, or for the kernel to remove something."""
 INTERRUPTIONS: Final = (0.0, 0.3, 0.7)
 """The points at which a start is interrupted, as fractions of its normal duration."""
@@ -164,7 +164,7 @@ class Trial:
             with contextlib.suppress(OSError, KeyError):
                 await self._kill_all()
             starting.cancel()
-            await asyncio.wait((starting,), timeout=UNWIND_LIMIT_S)
+            await asyncio.wait((starting,), timeout=UNWIND_TIMEOUT_S)
             if starting.done() and not starting.cancelled():
                 starting.exception()  # any error is allowed here
             await self._kill_all()
@@ -228,7 +228,7 @@ class Trial:
                 continue
             resource = await self._new(properties)
             try:
-                async with asyncio.timeout(CALL_LIMIT_S):
+                async with asyncio.timeout(CALL_TIMEOUT_S):
                     await resource.online()
             except (ResourceProblem, FacilityError, TimeoutError):
                 pass
@@ -268,11 +268,11 @@ class Trial:
         """Call a method of the type. Raise `Broken` if it fails or times out."""
         function: Callable[[], Awaitable[object]] = getattr(resource, method)
         try:
-            with end_if_blocked(CALL_LIMIT_S + EFFECT_LIMIT_S):
-                async with asyncio.timeout(CALL_LIMIT_S):
+            with end_if_blocked(CALL_TIMEOUT_S + EFFECT_TIMEOUT_S):
+                async with asyncio.timeout(CALL_TIMEOUT_S):
                     return await function()
         except TimeoutError:
-            raise Broken(f"{method} did not return within {CALL_LIMIT_S:g} s") from None
+            raise Broken(f"{method} did not return within {CALL_TIMEOUT_S:g} s") from None
         except (ResourceProblem, FacilityError) as problem:
             raise Broken(f"{method} failed: {problem}") from problem
         except Blocked:
@@ -352,8 +352,8 @@ def _words(parts: list[Part]) -> str:
 
 
 async def _until(holds: Callable[[], bool]) -> bool:
-    """Poll until the condition is true. Return False if it is still false after `EFFECT_LIMIT_S`."""
-    deadline_s = time.monotonic() + EFFECT_LIMIT_S
+    """Poll until the condition is true. Return False if it is still false after `EFFECT_TIMEOUT_S`."""
+    deadline_s = time.monotonic() + EFFECT_TIMEOUT_S
     while not holds():
         if time.monotonic() > deadline_s:
             return False

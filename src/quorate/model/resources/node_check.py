@@ -13,7 +13,7 @@ NOT_RUNNING: Final = "not_running"
 """The code of the check that the resource does not run on a node already. See `Manifest.must_not_run_twice`."""
 VALUES_WORK: Final = "values_work"
 """The code of the check that the program of the resource accepts its properties. See `Manifest.tries_values`."""
-PATIENT_LIMIT_S: Final = 8.0
+LONG_PREFLIGHT_TIMEOUT_S: Final = 8.0
 
 
 class NodeCheck(Value, frozen=True, kw_only=True):
@@ -58,4 +58,4 @@ class NodeQuestion(Value, frozen=True, kw_only=True):
     properties: dict[str, PropertyValue] = {}
     """All properties with their defaults, except secret ones."""
     is_patient: bool = False
-    """True if a change depends on the result, so that a busy node may take `PATIENT_LIMIT_S`."""
+    """True if a change depends on the result, so that a busy node may take `LONG_PREFLIGHT_TIMEOUT_S`."""

@@ -42,7 +42,7 @@ from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 CHECK_INTERVAL_S: Final = 0.2
 SAVE_S: Final = 1.0
 """Seconds between two writes of the members' log positions to the disk."""
-COMPARE_LIMIT_S: Final = 10.0
+COMPARE_TIMEOUT_S: Final = 10.0
 """How long the member's start waits for a comparison with the store. After that, it starts and is compared later."""
 
 
@@ -164,7 +164,7 @@ class MemberAge:
                         )
                     logged = logged or bool(running or refused_by)
                     await self._context.stepped()
-                case _ if self._has_to_compare(heard) and boot_time_s() - began_s < COMPARE_LIMIT_S:
+                case _ if self._has_to_compare(heard) and boot_time_s() - began_s < COMPARE_TIMEOUT_S:
                     # Entry counts hide the loss if the other members have since written more entries than they lost.
                     await self._compare()
                     if self.stopped is not None or self._compared:

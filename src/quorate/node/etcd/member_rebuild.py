@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from quorate.control.execution.context import Context
 
 CHECK_INTERVAL_S: Final = 1.0
-LISTED_LIMIT_S: Final = 5.0
+LISTED_TIMEOUT_S: Final = 5.0
 DAMAGE_PAUSE_S: Final = 3600.0
 """A member that is corrupt again within this time is not rebuilt until it has passed: its disk is probably broken."""
 
@@ -75,7 +75,7 @@ class MemberRebuild:
             heard = (one for one in context.heard() if one.peer.node == other.node)
             return self._age.needs_rebuild and any(can_refill(one, self._age.seen_of(other.node)) for one in heard)
 
-        members = await listed_by(context.file_paths, other, urls, LISTED_LIMIT_S) if is_safe() else ()
+        members = await listed_by(context.file_paths, other, urls, LISTED_TIMEOUT_S) if is_safe() else ()
         if len(members) != len(urls) or any(member.isLearner for member in members) or not is_safe():
             return False
         log.warning("database member", detail=f"the etcd member is being rebuilt: {self._problem}")

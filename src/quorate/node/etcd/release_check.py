@@ -63,7 +63,7 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEt
         return CheckedEtcd(problems=(error("node_file_unsafe", where=binary, file=binary, reason=reason),))
     try:
         ended = ChildProgram(
-            (binary, "--version"), limit_s=ANSWER_LIMIT_S, environment=etcd_environment(), is_urgent=True
+            (binary, "--version"), timeout_s=ANSWER_LIMIT_S, environment=etcd_environment(), is_urgent=True
         ).run_blocking()
     except OSError:
         return CheckedEtcd(problems=(error("etcd_not_executable", where=binary, file=binary),))

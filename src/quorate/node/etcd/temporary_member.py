@@ -51,11 +51,13 @@ async def settled_members(
         await asyncio.sleep(pause_s)
 
 
-async def listed_by(file_paths: FilePaths, node: NodeSpec, needed: Iterable[str], limit_s: float) -> tuple[Member, ...]:
-    """Return the stable member list of `node`'s etcd member; empty if it still changes after `limit_s`."""
+async def listed_by(
+    file_paths: FilePaths, node: NodeSpec, needed: Iterable[str], timeout_s: float
+) -> tuple[Member, ...]:
+    """Return the stable member list of `node`'s etcd member; empty if it still changes after `timeout_s`."""
     async with contextlib.aclosing(Peers(tls_context(file_paths.pki))) as peers:
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 return await settled_members(lambda: peers.members(node.peer_url), needed)
         except TimeoutError:
             return ()

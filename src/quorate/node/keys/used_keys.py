@@ -12,7 +12,7 @@ from quorate.node.context import NodeContext
 from quorate.node.store_client import tls_context
 from quorate.wire import sentinel_channel as channel
 
-MEMBER_LIMIT_S: Final = 10.0
+MEMBER_TIMEOUT_S: Final = 10.0
 """How long to wait for the node's etcd member to respond after its restart. It cannot respond while other voters are
 missing."""
 PAUSE_S: Final = 0.05
@@ -45,13 +45,13 @@ class KeyActivation:
         self._context.send_to_sentinel(channel.RestartProcess("etcd"))
         if previous:
             await self._wait_for_member(previous)
-        await self._restart_quorum_member(MEMBER_LIMIT_S)  # only now, so that two votes are never missing together
+        await self._restart_quorum_member(MEMBER_TIMEOUT_S)  # only now, so that two votes are never missing together
 
     async def _wait_for_member(self, previous: int) -> None:
         """Wait until the restarted etcd member follows a leader. No other voter may restart before that."""
         own_url = self._context.own_spec().client_url
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(MEMBER_LIMIT_S):
+            async with asyncio.timeout(MEMBER_TIMEOUT_S):
                 while True:
                     with contextlib.suppress(EtcdError):
                         status = await self._context.etcd_client.status(own_url)

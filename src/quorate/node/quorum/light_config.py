@@ -11,14 +11,14 @@ from quorate.node.config.paths import FilePaths
 from quorate.ports.light_witness import LightWitness, WitnessLost
 from quorate.runtime.threads import in_thread
 
-CHECK_LIMIT_S = 10.0
+CHECK_TIMEOUT_S = 10.0
 
 
-async def open_light(file_paths: FilePaths, kind: LightKind, path: str, cluster: str, limit_s: float) -> LightWitness:
+async def open_light(file_paths: FilePaths, kind: LightKind, path: str, cluster: str, timeout_s: float) -> LightWitness:
     """Return the light witness of this cluster on a share or in an object store. Raises Refused."""
     opening = await in_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
     opened: LightWitness = await in_thread(
-        lambda: opening.open_light_witness(kind, path, cluster, credentials=file_paths.light_witness, limit_s=limit_s)
+        lambda: opening.open_light_witness(kind, path, cluster, credentials=file_paths.light_witness, limit_s=timeout_s)
     )
     return opened
 
@@ -35,7 +35,7 @@ def light_kind(spec: QuorumSpec) -> LightKind | None:
 async def light_problems(file_paths: FilePaths, kind: LightKind, path: str, cluster: str) -> tuple[Problem, ...]:
     """Return everything that makes a share or object store unfit as the light witness of this cluster."""
     try:
-        witness = await open_light(file_paths, kind, path, cluster, CHECK_LIMIT_S)
+        witness = await open_light(file_paths, kind, path, cluster, CHECK_TIMEOUT_S)
         found = await witness.check()
         record = None if found else await witness.read()
     except Refused as refused:

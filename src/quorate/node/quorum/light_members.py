@@ -25,7 +25,7 @@ from quorate.node.log import log
 from quorate.node.quorum.light_state import LightNoteFile
 from quorate.node.store_client import tls_context
 
-STATUS_LIMIT_S: Final = 0.3
+STATUS_TIMEOUT_S: Final = 0.3
 
 
 class MemberPair(LocalValue):
@@ -79,7 +79,7 @@ class LightMembers:
         own = self._context.own_spec()
         status: Status | None = None
         with contextlib.suppress(EtcdError):
-            status = await self._context.etcd_client.status(own.client_url, timeout_s=STATUS_LIMIT_S)
+            status = await self._context.etcd_client.status(own.client_url, timeout_s=STATUS_TIMEOUT_S)
         if status is not None:
             await note_file.note_member(status.header.member_id)
         self._peers = self._peers or Peers(tls_context(self._context.file_paths.pki))

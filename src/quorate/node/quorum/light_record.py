@@ -17,7 +17,7 @@ from quorate.node.quorum.light_config import open_light
 from quorate.node.quorum.light_state import LightNoteFile
 from quorate.ports.light_witness import LightWitness, WitnessLost
 
-LIMIT_S: Final = 5.0
+TIMEOUT_S: Final = 5.0
 
 
 class LightAccess:
@@ -55,7 +55,7 @@ class LightAccess:
             self._note_file = LightNoteFile(self._context.file_paths.light_note)
             await self._note_file.at(kind, path)
             cluster = self._context.identity.cluster_id
-            self._witness = await open_light(self._context.file_paths, kind, path, cluster, LIMIT_S)
+            self._witness = await open_light(self._context.file_paths, kind, path, cluster, TIMEOUT_S)
             self._place = (kind, path)
 
     async def read(self) -> None:

@@ -12,7 +12,7 @@ from quorate.model.base import Value, decode, encode, replace
 from quorate.node.config.identity import write_file
 from quorate.runtime.disk_work import DiskWork
 
-LIMIT_S: Final = 5.0
+TIMEOUT_S: Final = 5.0
 
 
 class LightNote(Value, frozen=True, kw_only=True):
@@ -48,7 +48,7 @@ class LightNoteFile:
         seen.
         """
         self._path = path
-        self._disk = DiskWork(f"the disk of {path}", LIMIT_S)
+        self._disk = DiskWork(f"the disk of {path}", TIMEOUT_S)
         try:
             self.note = decode(path.read_bytes(), LightNote, str(path))
         except FileNotFoundError:

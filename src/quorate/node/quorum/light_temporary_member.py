@@ -28,7 +28,7 @@ from quorate.runtime.threads import in_thread
 from quorate.wire import sentinel_channel as channel
 
 PROCESS: Final = "temporary-member"
-LISTED_LIMIT_S: Final = 5.0
+LISTED_TIMEOUT_S: Final = 5.0
 
 
 class LightTemporaryMember:
@@ -54,7 +54,7 @@ class LightTemporaryMember:
         """
         context = self._context
         own = context.own_spec()
-        members = await listed_by(context.file_paths, own, (own.peer_url, other.peer_url), LISTED_LIMIT_S)
+        members = await listed_by(context.file_paths, own, (own.peer_url, other.peer_url), LISTED_TIMEOUT_S)
         if not members:
             return "this node's etcd member does not list both voters"
         self._ended = False

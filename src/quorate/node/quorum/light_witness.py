@@ -42,7 +42,7 @@ from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskNotResponding
 
-VOTE_REMOVAL_LIMIT_S: Final = 10.0
+VOTE_REMOVAL_TIMEOUT_S: Final = 10.0
 """Seconds to wait until the other node has removed this node's vote. etcd may need 5 s to remove a vote."""
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_OFTEN_S: Final = 0.2
@@ -50,11 +50,11 @@ START_GRACE_S: Final = 3.0
 """The grace period after startup in which nodes that start together find each other."""
 NO_GROUPS_DELAY_S: Final = 1.5
 """How much longer a node without groups waits before it tries to continue alone."""
-LEADERLESS_LIMIT_S: Final = 15.0
+LEADERLESS_TIMEOUT_S: Final = 15.0
 """Seconds without an etcd leader after which this node may continue alone, although it still hears the other node.
 
 In that case the other node's etcd member has failed, but not the node itself."""
-ELECTION_LIMIT_S: Final = 60.0
+ELECTION_TIMEOUT_S: Final = 60.0
 """If etcd has no leader after this many seconds, the temporary member is restarted."""
 
 EXPECTED_ERRORS: Final = (
@@ -104,7 +104,7 @@ class LightWitnessTask:
             return None
         return warning("light_witness_waits", where="quorum", reason=self._why)
 
-    async def wait_until_vote_removed(self, limit_s: float = VOTE_REMOVAL_LIMIT_S) -> None:
+    async def wait_until_vote_removed(self, timeout_s: float = VOTE_REMOVAL_TIMEOUT_S) -> None:
         """Wait until the other node has removed the vote of this node, which is leaving.
 
         Otherwise etcd would lose its majority when this node has left.
@@ -115,7 +115,7 @@ class LightWitnessTask:
         if self._context.quorum_spec.model != "light_witness" or not helps:
             return
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 while (known := view.nodes.get(context.node)) and (known.record.votes or known.record.vote_pending):
                     await context.stepped()
         except TimeoutError:
@@ -246,7 +246,7 @@ class LightWitnessTask:
     async def _check_temporary_member(self, pair: MemberPair, now: float) -> None:
         access, temporary_member = self._access, self._temporary_member
         named = access.record is None or not access.reached or access.record.holder == self._context.node
-        too_long = now > temporary_member.since + ELECTION_LIMIT_S and not pair.leads
+        too_long = now > temporary_member.since + ELECTION_TIMEOUT_S and not pair.leads
         if pair.other is None or pair.spec is None or not named or too_long:
             access.won_record = None
             await temporary_member.end()
@@ -280,7 +280,7 @@ class LightWitnessTask:
         if not context.membership.links_up or context.prevents_quorum or self._has_stopped_using_witness():
             return -1.0
         leaderless_s, peer_silent_s = now - self._led_at, now - self._heard_at
-        return max(min(leaderless_s, peer_silent_s), leaderless_s - LEADERLESS_LIMIT_S)
+        return max(min(leaderless_s, peer_silent_s), leaderless_s - LEADERLESS_TIMEOUT_S)
 
     def _has_stopped_using_witness(self) -> bool:
         """Return True if this node no longer uses a light witness, and has saved that on its disk."""

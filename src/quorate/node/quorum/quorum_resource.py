@@ -35,7 +35,7 @@ from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.quorum_channel import DATA_DIRECTORY, StorageOrder, StorageProcessStatus
 
-HAND_OVER_LIMIT_S: Final = 3.0
+HAND_OVER_TIMEOUT_S: Final = 3.0
 """Seconds to wait until another node controls the quorum storage.
 
 Another node sees within a heartbeat that the storage is free, and starts its member in a fraction of a second.
@@ -149,7 +149,7 @@ class QuorumResourceTask:
             if self._running is not None:
                 self._running.cancel()
 
-    async def hand_over(self, limit_s: float = HAND_OVER_LIMIT_S) -> None:
+    async def hand_over(self, timeout_s: float = HAND_OVER_TIMEOUT_S) -> None:
         """Release the quorum storage because this node is leaving, and wait until another node controls it."""
         self._leaving = True
         others = self._context.view.authority.up().keys() - {self._context.node}
@@ -157,23 +157,23 @@ class QuorumResourceTask:
             return
         self._update_order()
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 while self._context.view.quorum_holder() in {0, self._context.node}:
                     await self._context.stepped()
         except TimeoutError:
             log.warning("quorum resource", detail="no other node has taken the quorum storage over in time")
 
-    async def use_new_authorities(self, limit_s: float) -> None:
+    async def use_new_authorities(self, timeout_s: float) -> None:
         """Restart the quorum storage's etcd member if it runs here, because etcd reads its CAs only at startup.
 
-        This node keeps control of the storage. Wait up to `limit_s` until the new member follows a leader.
+        This node keeps control of the storage. Wait up to `timeout_s` until the new member follows a leader.
         """
         self._authorities = ""
         self._update_order()
         if not self.storage_status.runs:
             return
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 while self.storage_status.controls_storage:
                     with contextlib.suppress(EtcdError):
                         is_new = self.storage_status.authorities == self._authorities

@@ -10,7 +10,7 @@ from quorate.model.quorum.configuration import StorageKind
 from quorate.ports.quorum_storage import StorageLost
 
 
-async def quorum_storage_problems(kind: StorageKind, path: str, *, limit_s: float) -> tuple[Problem, ...]:
+async def quorum_storage_problems(kind: StorageKind, path: str, *, timeout_s: float) -> tuple[Problem, ...]:
     """Return the problems that make a disk or directory unfit as quorum storage, as seen from this node.
 
     The check mounts nothing, claims nothing, and leaves nothing on the storage.
@@ -18,6 +18,6 @@ async def quorum_storage_problems(kind: StorageKind, path: str, *, limit_s: floa
     if kind != "directory" and kind != "block_device":  # noqa: PLR1714 - so that the type is narrowed
         return ()
     try:
-        return await open_storage(kind, Path(path), limit_s=limit_s).check()
+        return await open_storage(kind, Path(path), timeout_s=timeout_s).check()
     except StorageLost as problem:
         return (error("quorum_storage_unusable", where="storage", path=path, problem=problem),)

@@ -53,7 +53,7 @@ NOTE_INTERVAL_S: Final = 5.0
 """Seconds between saves of the newest log position to this node's disk.
 
 Rolled-back storage is detected even if the saved position is a few seconds old."""
-MEMBER_LIMIT_S: Final = 3.0
+MEMBER_TIMEOUT_S: Final = 3.0
 """Seconds between SIGTERM and SIGKILL for the member."""
 OVER_WITH_A_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
 """The problems that are resolved once another node of the cluster has claimed the storage."""
@@ -87,12 +87,12 @@ class QuorumMember:
         self._process = await start_owned(words, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
-    async def end(self, *, limit_s: float) -> None:
-        """Stop the member's process if it runs, with SIGKILL after `limit_s`, and wait for its exit."""
+    async def end(self, *, timeout_s: float) -> None:
+        """Stop the member's process if it runs, with SIGKILL after `timeout_s`, and wait for its exit."""
         process, watch = self._process, self._watch
         if process is None or watch is None:
             return
-        await end_owned(process, limit_s)
+        await end_owned(process, timeout_s)
         await watch  # no timeout: the storage must not be released while the member can still write
 
     async def _wait(self, process: asyncio.subprocess.Process) -> None:
@@ -152,7 +152,7 @@ class QuorumStorageProcess:
                 await self._step()
         finally:
             self._forget_check()
-            await self._member.end(limit_s=MEMBER_LIMIT_S)
+            await self._member.end(timeout_s=MEMBER_TIMEOUT_S)
             await self._server.stop()
 
     def _end(self) -> None:
@@ -191,8 +191,8 @@ class QuorumStorageProcess:
     def _open(self, order: StorageOrder) -> None:
         timings = PROFILES[order.profile]
         # A hung renewal must time out early enough to stop the member within one lease duration.
-        limit_s = timings.lease_s - 2 * timings.heartbeat_s
-        self._storage = open_storage(order.kind, Path(order.path), limit_s=limit_s)
+        timeout_s = timings.lease_s - 2 * timings.heartbeat_s
+        self._storage = open_storage(order.kind, Path(order.path), timeout_s=timeout_s)
         try:
             falls = self._storage.lock_ends_with_holder
         except OSError:
@@ -228,7 +228,7 @@ class QuorumStorageProcess:
                 await self._start(storage_control, order)
             case EndMember(at_once=at_once, reason=reason):
                 _log(f"the etcd member of the quorum resource is stopped: {reason}")
-                await self._end_member(storage_control, 0.0 if at_once else MEMBER_LIMIT_S)
+                await self._end_member(storage_control, 0.0 if at_once else MEMBER_TIMEOUT_S)
             case ReleaseControl(reason=reason):
                 await self._release_storage(storage_control, order, reason)
             case None:
@@ -410,7 +410,7 @@ class QuorumStorageProcess:
         self._forget_check()  # the member may be creating its data now
         self._update_status(runs=True, authorities=order.authorities)
 
-    async def _end_member(self, storage_control: StorageControl, limit_s: float) -> None:
+    async def _end_member(self, storage_control: StorageControl, timeout_s: float) -> None:
         """Stop the member. If its writes hang, as on NFS, even a killed member exits only when they return.
 
         Meanwhile another node can take the storage, and the cluster must look for the member there.
@@ -419,7 +419,7 @@ class QuorumStorageProcess:
             storage_control.expires_at - boot_time_s(), self._report_no_control
         )
         try:
-            await self._member.end(limit_s=limit_s)
+            await self._member.end(timeout_s=timeout_s)
         finally:
             expiry.cancel()
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from typing import Final
 
-START_LIMIT_S: Final = 20.0
+START_TIMEOUT_S: Final = 20.0
 """A daemon that shows no progress this long after its start hangs. A healthy one starts in a second."""
 MAX_CPU_WAIT_S: Final = 5.0
 """The maximum CPU wait that does not count as silence.
@@ -31,7 +31,7 @@ class HangDetector:
     def __init__(self, hang_limit_s: float) -> None:
         self.hang_limit_s = hang_limit_s
         self._since = 0.0
-        self._limit_s: float | None = None
+        self._timeout_s: float | None = None
         self._wait_before_s: float | None = None
         """The process's total CPU wait at the first measurement of the current silence."""
         self._waited_s = 0.0
@@ -39,13 +39,13 @@ class HangDetector:
     def started(self, now: float) -> None:
         """Start monitoring a new daemon process, which has not shown progress yet."""
         self._begin(now)
-        self._limit_s = START_LIMIT_S
+        self._timeout_s = START_TIMEOUT_S
 
     def progress(self, now: float) -> None:
         """Record that the daemon has shown progress."""
-        if self._limit_s is not None:
+        if self._timeout_s is not None:
             self._begin(now)
-            self._limit_s = self.hang_limit_s
+            self._timeout_s = self.hang_limit_s
 
     def stalled(self, now: float) -> None:
         """Reset the timer after the sentinel itself stalled, as on a frozen machine.
@@ -56,11 +56,11 @@ class HangDetector:
 
     def stop_watching(self) -> None:
         """Stop monitoring the daemon until its next start, because it has exited or is being killed."""
-        self._limit_s = None
+        self._timeout_s = None
 
     def needs_cpu_wait(self, now: float) -> bool:
         """Return True if the daemon is silent, so that the caller must measure its CPU wait."""
-        return self._limit_s is not None and now - self._since >= SILENT_FRACTION * self.hang_limit_s
+        return self._timeout_s is not None and now - self._since >= SILENT_FRACTION * self.hang_limit_s
 
     def record_cpu_wait(self, total_s: float, now: float) -> None:
         """Record the daemon's total CPU wait since its start, in seconds."""
@@ -73,18 +73,18 @@ class HangDetector:
 
     def deadline(self) -> float | None:
         """Return when to check the daemon next: first to measure its CPU wait, then to declare it hung."""
-        if self._limit_s is None:
+        if self._timeout_s is None:
             return None
         if self._wait_before_s is None:
             return self._since + SILENT_FRACTION * self.hang_limit_s
-        return self._since + self._limit_s + self._waited_s
+        return self._since + self._timeout_s + self._waited_s
 
     def silent_s(self, now: float) -> float | None:
         """Return how long the daemon has been silent if it hangs, otherwise None.
 
         A hang is reported only once. After that, the process counts as dead.
         """
-        if self._limit_s is None or now - self._since < self._limit_s + self._waited_s:
+        if self._timeout_s is None or now - self._since < self._timeout_s + self._waited_s:
             return None
         self.stop_watching()
         return now - self._since

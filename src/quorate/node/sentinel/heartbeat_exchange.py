@@ -94,12 +94,12 @@ class HeartbeatExchange:
 
     # ---------------------------------------------------------------- receiving
 
-    def heartbeat(self, frame: Frame, heartbeat: Heartbeat, network: str, now: float, limit_s: float) -> Receipt:
-        """Validate a heartbeat and measure its path. `limit_s` is the suspicion time S between the two nodes."""
+    def heartbeat(self, frame: Frame, heartbeat: Heartbeat, network: str, now: float, timeout_s: float) -> Receipt:
+        """Validate a heartbeat and measure its path. `timeout_s` is the suspicion time S between the two nodes."""
         node, envelope = heartbeat.sender.node, frame.envelope
         self.paths.received(node, network, now)
         peer_incarnation = SenderIdentity(heartbeat.sender.incarnation, heartbeat.boot_id)
-        receipt = self.sessions.heartbeat(envelope, node, peer_incarnation, heartbeat.sent_at, network, now, limit_s)
+        receipt = self.sessions.heartbeat(envelope, node, peer_incarnation, heartbeat.sent_at, network, now, timeout_s)
         if receipt.proves_peer_alive:
             self.paths.heard(node, network, envelope.session, heartbeat.serial, now)
             self.paths.record_size(node, network, large=frame.large, peer_gets_large=frame.gets_large)

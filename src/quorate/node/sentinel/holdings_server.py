@@ -22,7 +22,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.wire import holdings as messages
 from quorate.wire.holdings import Holding, OtherHolding
 
-LEFTOVERS_LIMIT_S: Final = 2.0
+LEFTOVERS_TIMEOUT_S: Final = 2.0
 LEFTOVERS_RETRY_S: Final = 1.0
 
 
@@ -143,7 +143,7 @@ class HoldingsServer:
         Return the incarnation that is certainly dead, or "". Raises LeftoversRemain if one of them remains; the node
         must then not take part in the cluster (rule 13).
         """
-        deadline = boot_time_s() + LEFTOVERS_LIMIT_S
+        deadline = boot_time_s() + LEFTOVERS_TIMEOUT_S
         while ending := self._begin_to_end_leftovers():
             with selectors.DefaultSelector() as poll:
                 for handle in ending:

@@ -236,8 +236,8 @@ class SentinelLoop:
 
     def _receive_heartbeat(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
         node = heartbeat.sender.node
-        limit_s = self.paces.of(node).suspicion_s
-        receipt = self.exchange.heartbeat(frame, heartbeat, network, now, limit_s)
+        timeout_s = self.paces.of(node).suspicion_s
+        receipt = self.exchange.heartbeat(frame, heartbeat, network, now, timeout_s)
         if receipt.answer:
             own = self._heartbeat(self._serials.get(node, 0), now)
             answer = self.exchange.answer(frame, network, own, refused=receipt.refused)

@@ -39,7 +39,7 @@ ENDING_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 SERVICE: Final = "service"
 HOST_PREFIX: Final = "host-"
 PAUSE_FIRST_S: Final = 0.05
-PAUSE_LIMIT_S: Final = 5.0
+MAX_BACKOFF_S: Final = 5.0
 STEADY_S: Final = 10.0
 """Seconds after which a running child counts as recovered, which resets its backoff."""
 
@@ -226,7 +226,7 @@ class Children:
         child.pid, child.handle = 0, -1
         if not child.stopping and not child.replaced:
             steady = now - child.started_at >= STEADY_S
-            child.pause_s = 0.0 if steady or child.pause_s == 0.0 else min(child.pause_s * 2, PAUSE_LIMIT_S)
+            child.pause_s = 0.0 if steady or child.pause_s == 0.0 else min(child.pause_s * 2, MAX_BACKOFF_S)
             child.start_at = now + child.pause_s
             child.pause_s = child.pause_s or PAUSE_FIRST_S
         self._on_ended(child, status)

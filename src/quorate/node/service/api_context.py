@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from quorate.control.execution.resource_types import TypeCatalogue
 
 ASK_AGAIN_S = 0.3
-STORAGE_LIMIT_S = 5.0
+STORAGE_TIMEOUT_S = 5.0
 """How long to wait for a quorum storage to respond. Slower storage counts as unfit."""
 
 
@@ -142,7 +142,7 @@ class ApiContext:
         if kind == "share" or kind == "s3" or kind == "azure":  # noqa: PLR1714 - so that the type is narrowed
             return await light_problems(file_paths, kind, path, self._context.identity.cluster_id)
         claimed = await claim_problems(self.store, path) if kind == "block_device" else ()
-        return claimed or await quorum_storage_problems(kind, path, limit_s=STORAGE_LIMIT_S)
+        return claimed or await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
 
     async def machine_facts(self, wait_s: float) -> MachineFacts:
         """Return what this node knows about its machine. The speed of the disk comes from etcd's own counters."""

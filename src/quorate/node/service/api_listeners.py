@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from quorate.api.listeners.server import ApiServer, ConsoleSocket
     from quorate.control.events.stream import EventBus
 
-START_LIMIT_S: Final = 0.5
+START_TIMEOUT_S: Final = 0.5
 """How long the API's start waits for the node's lease to be safe. A new daemon needs the CPU to renew it."""
 
 
@@ -61,7 +61,7 @@ class ApiListeners:
     async def _serve(self) -> None:
         await self.stop()  # an attempt that has failed may have opened some listeners
         with contextlib.suppress(TimeoutError):  # a node without a store or a lease needs an API, too
-            async with asyncio.timeout(START_LIMIT_S):
+            async with asyncio.timeout(START_TIMEOUT_S):
                 await self._run_loop.lease_is_safe.wait()
         server_type, tls_paths, bus_type = await in_thread(_load_server)
         context, api = self._context, self._api

@@ -18,7 +18,7 @@ from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceF
 from quorate.model.versions import RELEASE
 from quorate.wire import host_channel as channel
 
-CONTROL_LIMIT_S: Final = 8.0
+CONTROL_TIMEOUT_S: Final = 8.0
 """The timeout of a control operation. It is shorter than that of a node that has forwarded the request."""
 RETRY_S = 0.02
 
@@ -273,7 +273,7 @@ class HostConnection:
         self._searches[request] = asyncio.get_running_loop().create_future()
         self._write(channel.Control(request, resource, verb, body))
         try:
-            await asyncio.wait({self._searches[request]}, timeout=CONTROL_LIMIT_S)
+            await asyncio.wait({self._searches[request]}, timeout=CONTROL_TIMEOUT_S)
         finally:
             waiting = self._searches.pop(request)
         if waiting.done() and (waiting.result().problem or waiting.result().body is not None):

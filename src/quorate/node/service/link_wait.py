@@ -44,7 +44,7 @@ class LinkWait:
         """The names of the networks for which the node waits now."""
         quiet = context.replica.networks_without_heartbeats
         self._addresses = {name: at for name, at in context.own_spec().addresses.items() if name not in quiet}
-        self._limit_s = context.settings.link_wait_s
+        self._timeout_s = context.settings.link_wait_s
         self._working = working
         self._ready = ready
 
@@ -58,12 +58,12 @@ class LinkWait:
             where="network",
             networks=", ".join(self.missing),
             addresses=", ".join(self._addresses[name] for name in self.missing),
-            limit_s=f"{self._limit_s:g}",
+            limit_s=f"{self._timeout_s:g}",
         )
 
     def check(self) -> bool:
         """Return True if this node can use every network now, or if the kernel does not report its links."""
-        usable_addresses = self._working() if self._limit_s else None
+        usable_addresses = self._working() if self._timeout_s else None
         self.missing = () if usable_addresses is None else missing(self._addresses, usable_addresses)
         return not self.missing
 
@@ -72,11 +72,11 @@ class LinkWait:
         if not self.check():
             log.info(
                 "links",
-                detail=f"this node waits up to {self._limit_s:g} s before it forms a cluster; missing networks: "
+                detail=f"this node waits up to {self._timeout_s:g} s before it forms a cluster; missing networks: "
                 f"{', '.join(self.missing)}",
             )
-            for _ in range(math.ceil(self._limit_s / CHECK_INTERVAL_S)):
-                await asyncio.sleep(min(CHECK_INTERVAL_S, self._limit_s))
+            for _ in range(math.ceil(self._timeout_s / CHECK_INTERVAL_S)):
+                await asyncio.sleep(min(CHECK_INTERVAL_S, self._timeout_s))
                 if self.check():
                     log.info("links", detail="all networks can be used")
                     break

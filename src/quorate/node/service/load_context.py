@@ -48,7 +48,9 @@ def load_context(file_paths: FilePaths) -> NodeContext:
         new_incarnation=lambda: f"{identity.node}.{secrets.token_hex(6)}",
         now=boot_time_s(),
     )
-    etcd_client = EtcdClient((), tls=tls_context(file_paths.pki), connect_s=timings_of(replica.cluster).connect_limit_s)
+    etcd_client = EtcdClient(
+        (), tls=tls_context(file_paths.pki), connect_s=timings_of(replica.cluster).connect_timeout_s
+    )
     etcd = EtcdStore(etcd_client, generation=identity.store_generation)
     prevents_quorum = os.environ.get(PREVENT_QUORUM, "").casefold() in {"1", "true", "yes"}
     membership.may_form = not prevents_quorum

@@ -9,12 +9,12 @@ import asyncio
 from typing import Final
 
 from quorate.model.base import Damaged, decode, encode
-from quorate.model.resources.node_check import PATIENT_LIMIT_S, NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NodeAnswer, NodeQuestion
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.process_setup import quorate_environment
 
-LIMIT_S: Final = 2.0
+TIMEOUT_S: Final = 2.0
 """Seconds after which an unresponsive check process is killed."""
 MOST_PROCESSES: Final = 4
 
@@ -22,19 +22,19 @@ MOST_PROCESSES: Final = 4
 class NodeChecks:
     """Runs preflight checks on this node, with limited concurrency."""
 
-    def __init__(self, limit_s: float = LIMIT_S) -> None:
-        self._limit_s = limit_s
+    def __init__(self, timeout_s: float = TIMEOUT_S) -> None:
+        self._timeout_s = timeout_s
         self._slots = asyncio.Semaphore(MOST_PROCESSES)
 
     async def answer(self, question: NodeQuestion) -> NodeAnswer | None:
         """Run the resource type's check and return its response, or None on a timeout."""
         words = python_module("quorate.resource_host.node_check")
-        limit_s = PATIENT_LIMIT_S if question.is_patient else self._limit_s
+        timeout_s = LONG_PREFLIGHT_TIMEOUT_S if question.is_patient else self._timeout_s
         program = ChildProgram(
-            words, limit_s=limit_s, input=encode(question), errors="dropped", environment=quorate_environment()
+            words, timeout_s=timeout_s, input=encode(question), errors="dropped", environment=quorate_environment()
         )
         try:
-            async with asyncio.timeout(limit_s), self._slots:
+            async with asyncio.timeout(timeout_s), self._slots:
                 return decode((await program.run()).output, NodeAnswer, "answer")
         except (TimeoutError, OSError, Damaged):
             return None

@@ -29,7 +29,7 @@ from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, refusal
 
 STATUS: Final = "/v1/pacemaker-status"
 LOCKS: Final = "/v1/locks"
-LIMIT_S: Final = 8.0
+TIMEOUT_S: Final = 8.0
 """The timeout of a request. The resource host waits a little longer."""
 RETRY_S: Final = 0.2
 THREADS: Final = 8
@@ -78,7 +78,7 @@ class ProgramRequests:
             return None
         if message.request.path.startswith(LOCKS):
             return self._answer_lock(host, message) if self._locks_known() else None
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             if message.request.path == STATUS:
                 from quorate.node.service.pacemaker_status import pacemaker_status  # few nodes have OCF agents
 

@@ -25,7 +25,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 READ_PAUSE_S: Final = 0.1
-READ_LIMIT_S: Final = 1.0
+READ_TIMEOUT_S: Final = 1.0
 READ_LONGEST_S: Final = 16.0
 FOREIGN_PAUSE_S: Final = 5.0
 """Seconds between attempts to read a store that this node cannot use. Only an administrator can fix that."""
@@ -43,7 +43,7 @@ class Replication:
         self._context = context
         self._decisions = decisions
         self._listeners = listeners
-        self._limit_s = READ_LIMIT_S
+        self._timeout_s = READ_TIMEOUT_S
 
     async def run(self) -> None:
         """Read the whole store, then apply its changes, until the task is cancelled."""
@@ -54,14 +54,14 @@ class Replication:
                 continue
             except StoreError as problem:
                 log.retry("replication", detail=f"the cluster database cannot be read: {problem}")
-                self._limit_s = min(2 * self._limit_s, READ_LONGEST_S)  # a large store may need more time
+                self._timeout_s = min(2 * self._timeout_s, READ_LONGEST_S)  # a large store may need more time
                 await asyncio.sleep(READ_PAUSE_S)
 
     async def _read_and_watch(self) -> None:
         """Read the whole store, then apply every change until the watch ends. Raises StoreError."""
         store, sent_at = self._context.store, boot_time_s()
-        snapshot = await store.read(prefixes=keys.REPLICA, timeout_s=self._limit_s)
-        self._limit_s = READ_LIMIT_S
+        snapshot = await store.read(prefixes=keys.REPLICA, timeout_s=self._timeout_s)
+        self._timeout_s = READ_TIMEOUT_S
         if (schema := snapshot.get(keys.SCHEMA)) is None:
             await self.write_first_content()
             return

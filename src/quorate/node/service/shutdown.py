@@ -22,13 +22,13 @@ from quorate.node.service.run_loop import RunLoop
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S = 0.02
-STORE_LIMIT_S = 5.0
+STORE_TIMEOUT_S = 5.0
 """How long a stopping node waits for a store that accepts no writes.
 
 Without the store no group can move, and only the sentinel can report that this node has left. When a whole cluster
 stops, its last nodes have no working store."""
 
-VOTE_REMOVAL_LIMIT_S = 10.0
+VOTE_REMOVAL_TIMEOUT_S = 10.0
 """How long a stopping node waits for the removal of its vote. etcd may need 5 s for that.
 
 The vote is removed only if the other nodes could not continue otherwise."""
@@ -57,11 +57,11 @@ class Shutdown:
             return
         self.under_way = True
         context = self._context
-        limit_s = context.settings.shutdown_limit_s / 2
+        timeout_s = context.settings.shutdown_limit_s / 2
         log.info("shutdown", detail="the node is stopping")
         try:
-            async with asyncio.timeout(limit_s):
-                async with asyncio.timeout(STORE_LIMIT_S):
+            async with asyncio.timeout(timeout_s):
+                async with asyncio.timeout(STORE_TIMEOUT_S):
                     await self._record_stopping()
                 while self._can_still_move():
                     await context.stepped()
@@ -70,13 +70,13 @@ class Shutdown:
         self._decisions.take_all_offline()
         self._run_loop.step()
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 while not all(run.is_stopped() for run in self._decisions.runs.values()):
                     await context.stepped()
             for hand_over in self._hand_overs:
                 await hand_over()
             await self._wait_until_vote_removed()
-            async with asyncio.timeout(min(limit_s, STORE_LIMIT_S)):
+            async with asyncio.timeout(min(timeout_s, STORE_TIMEOUT_S)):
                 self._decisions.leave()
                 self._run_loop.step()
                 while not self._decisions.left:
@@ -86,9 +86,9 @@ class Shutdown:
         if after is not None:
             await after()
         else:
-            await self._wait_for_others(limit_s)
+            await self._wait_for_others(timeout_s)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(STORE_LIMIT_S):
+            async with asyncio.timeout(STORE_TIMEOUT_S):
                 await context.replica_file.settled()
         restart = context.view.node_intent(context.node).restarting
         self._run_loop.end(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
@@ -97,7 +97,7 @@ class Shutdown:
         """Wait until this node's vote is removed, if the other nodes could not continue otherwise."""
         context, view = self._context, self._context.view
         try:
-            async with asyncio.timeout(VOTE_REMOVAL_LIMIT_S):
+            async with asyncio.timeout(VOTE_REMOVAL_TIMEOUT_S):
                 while gives_up_vote_when_stopping(view, context.node) and (
                     context.node in view.authority.voters | view.authority.pending_voters
                 ):
@@ -108,21 +108,21 @@ class Shutdown:
                 detail="this node still has its vote: the others may have to stop their groups until it is back",
             )
 
-    async def _wait_for_others(self, limit_s: float) -> None:
+    async def _wait_for_others(self, timeout_s: float) -> None:
         """If the whole cluster stops, keep this node's etcd member running until all other nodes have left.
 
         Otherwise the last nodes would have no majority, and could record neither that their groups have stopped nor
         that they have left. A node whose heartbeats arrive gets as much time to stop its groups as this one. If all
-        other nodes are unreachable, wait only `STORE_LIMIT_S`, because they may have failed.
+        other nodes are unreachable, wait only `STORE_TIMEOUT_S`, because they may have failed.
         """
         view, now_s = self._context.view, asyncio.get_running_loop().time
         heard_at_s = now_s()
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(limit_s + STORE_LIMIT_S):
+            async with asyncio.timeout(timeout_s + STORE_TIMEOUT_S):
                 while view.authority.up() and all(view.node_intent(node).stopping for node in view.authority.up()):
                     if any(map(self._context.hears, view.authority.up())):
                         heard_at_s = now_s()
-                    elif now_s() - heard_at_s >= STORE_LIMIT_S:
+                    elif now_s() - heard_at_s >= STORE_TIMEOUT_S:
                         break
                     await self._context.stepped()
                 else:

@@ -44,7 +44,7 @@ from quorate.schema.support import (
 
 PART_BYTES: Final = 1 << 21
 """The uncompressed size of a part. A node's response is limited to 1 MiB, and logs compress tenfold."""
-PROGRAM_LIMIT_S: Final = 5.0
+PROGRAM_TIMEOUT_S: Final = 5.0
 PROGRAM_LIMIT_BYTES: Final = 32 << 20
 PROGRAMS: Final = {
     "addresses.txt": ("ip", "address"),
@@ -233,7 +233,7 @@ def _journal(unit: str, most: int, period: str) -> list[tuple[int, str]]:
 
 def _output(words: tuple[str, ...]) -> str:
     try:
-        ended = ChildProgram(words, limit_s=PROGRAM_LIMIT_S, most_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
+        ended = ChildProgram(words, timeout_s=PROGRAM_TIMEOUT_S, most_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
     except OSError as problem:
         return f"{words[0]}: {problem}\n"
     if ended.status is None:

@@ -29,11 +29,11 @@ from quorate.wire.sentinel_channel import CopyState, ReplaceProgram, StateCopied
 if TYPE_CHECKING:
     from quorate.control.execution.context import Context
 
-START_LIMIT_S: Final = 60.0
+START_TIMEOUT_S: Final = 60.0
 """The timeout for the new release to import its code and read this node's files."""
 ANSWER_LIMIT_S: Final = 5.0
 """The timeout for the sentinel to save its state."""
-REPLACEMENT_LIMIT_S: Final = 60.0
+REPLACEMENT_TIMEOUT_S: Final = 60.0
 """The timeout for the new release's sentinel and daemon to take over from this daemon."""
 
 
@@ -122,7 +122,7 @@ class UpgradeTask:
             log.info("upgrade", detail=f"this node tries to continue with {python}", operation=request)
             await self._try_programs(python)
             await self._try_state(python)
-            why = (await self._ask(ReplaceProgram(python, request), REPLACEMENT_LIMIT_S)).problem
+            why = (await self._ask(ReplaceProgram(python, request), REPLACEMENT_TIMEOUT_S)).problem
         except Refusal as refusal:
             why = str(refusal)
         log.warning("upgrade", detail=f"this node keeps its release: {why}", operation=request)
@@ -134,7 +134,7 @@ class UpgradeTask:
 
     async def _try_programs(self, python: str) -> None:
         """Have the new release import its code and read this node's files. Raises Refusal."""
-        output = await _run(python, START_LIMIT_S, "quorate.node.service.trial_start")
+        output = await _run(python, START_TIMEOUT_S, "quorate.node.service.trial_start")
         try:
             offered = decode(output.splitlines()[-1], Software, "software")
         except (Damaged, IndexError) as problem:
@@ -147,17 +147,17 @@ class UpgradeTask:
         answer = await self._ask(CopyState())
         if answer.problem:
             raise Refusal(answer.problem)
-        await _run(python, START_LIMIT_S, *await in_thread(_trial))
+        await _run(python, START_TIMEOUT_S, *await in_thread(_trial))
 
-    async def _ask(self, message: CopyState | ReplaceProgram, limit_s: float = ANSWER_LIMIT_S) -> StateCopied:
+    async def _ask(self, message: CopyState | ReplaceProgram, timeout_s: float = ANSWER_LIMIT_S) -> StateCopied:
         """Send a message to the sentinel, and return its response. Raises Refusal."""
         self._answer = asyncio.get_running_loop().create_future()
         self._context.send_to_sentinel(message)
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 return await self._answer
         except TimeoutError:
-            raise Refusal(f"nothing took over from this daemon within {limit_s:.0f} s") from None
+            raise Refusal(f"nothing took over from this daemon within {timeout_s:.0f} s") from None
 
 
 def _trial() -> tuple[str, str]:
@@ -167,11 +167,11 @@ def _trial() -> tuple[str, str]:
     return MODULE, TRY
 
 
-async def _run(python: str, limit_s: float, module: str, *arguments: str) -> bytes:
+async def _run(python: str, timeout_s: float, module: str, *arguments: str) -> bytes:
     """Run a module of another release and return its output. Raises Refusal with the last line of its stderr."""
     command = (python, *python_module(module, *arguments)[1:])
     try:
-        ended = await ChildProgram(command, limit_s=limit_s, environment=quorate_environment()).run()
+        ended = await ChildProgram(command, timeout_s=timeout_s, environment=quorate_environment()).run()
     except OSError as problem:
         raise Refusal(f"the next release cannot be tried: {problem}") from problem
     if ended.status is None:

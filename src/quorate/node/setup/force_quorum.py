@@ -63,13 +63,13 @@ from quorate.runtime.process_setup import etcd_environment, use_for_object_store
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread
 
-RECORD_LIMIT_S: Final = 10.0
-LEADER_LIMIT_S: Final = 30.0
-LISTED_LIMIT_S: Final = 5.0
+RECORD_TIMEOUT_S: Final = 10.0
+LEADER_TIMEOUT_S: Final = 30.0
+LISTED_TIMEOUT_S: Final = 5.0
 """How long to wait for the node's own member to list all recorded voters.
 
 This can time out, because a voter may have been removed from etcd without a change of its record."""
-REMOVAL_LIMIT_S: Final = 60.0
+REMOVAL_TIMEOUT_S: Final = 60.0
 """The timeout for removing all lost voters. etcd removes a member only after all voters have been connected for 5 s."""
 END_LIMIT_S: Final = 5.0
 PAUSE_S: Final = 0.2
@@ -136,7 +136,7 @@ async def _claim_witness_record(file_paths: FilePaths, plan: Plan, say: Say) -> 
     note_file = LightNoteFile(file_paths.light_note)
     await note_file.at(kind, spec.path)
     try:
-        witness = await open_light(file_paths, kind, spec.path, cluster, RECORD_LIMIT_S)
+        witness = await open_light(file_paths, kind, spec.path, cluster, RECORD_TIMEOUT_S)
         previous = await witness.read()
         if previous is None and note_file.note.seen:
             raise Refused([error("light_witness_empty", path=spec.path)])
@@ -257,16 +257,16 @@ def _install(draft: Path, data_dir: Path) -> None:
 async def _listed_members(file_paths: FilePaths, plan: Plan) -> PeerList:
     """Return the member list of this node's etcd member. Raises Refused if it lists none."""
     voters = [spec.peer_url for spec in (plan.own, *plan.lost) if spec.votes]
-    found = await listed_by(file_paths, plan.own, voters, LISTED_LIMIT_S)
-    found = found or await listed_by(file_paths, plan.own, [plan.own.peer_url], LEADER_LIMIT_S)
+    found = await listed_by(file_paths, plan.own, voters, LISTED_TIMEOUT_S)
+    found = found or await listed_by(file_paths, plan.own, [plan.own.peer_url], LEADER_TIMEOUT_S)
     if not found:
-        raise Refused([error("voters_not_reported", node=plan.own.name, limit_s=f"{LEADER_LIMIT_S:g}")])
+        raise Refused([error("voters_not_reported", node=plan.own.name, limit_s=f"{LEADER_TIMEOUT_S:g}")])
     return peer_list(found)
 
 
 async def _wait_for_leader(etcd_client: EtcdClient, running: _Running) -> None:
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(LEADER_LIMIT_S):
+        async with asyncio.timeout(LEADER_TIMEOUT_S):
             while not running.ended():
                 with contextlib.suppress(EtcdError):
                     await etcd_client.members(timeout_s=1.0)
@@ -274,7 +274,7 @@ async def _wait_for_leader(etcd_client: EtcdClient, running: _Running) -> None:
                 await asyncio.sleep(PAUSE_S)
     if ended := running.ended():
         raise Refused([error("forcing_member_ended", member=ended[0], line=ended[1])])
-    raise Refused([error("no_leader", limit_s=f"{LEADER_LIMIT_S:g}")])
+    raise Refused([error("no_leader", limit_s=f"{LEADER_TIMEOUT_S:g}")])
 
 
 async def _remove_others(etcd_client: EtcdClient, plan: Plan, say: Say) -> None:
@@ -286,7 +286,7 @@ async def _remove_others(etcd_client: EtcdClient, plan: Plan, say: Say) -> None:
 
     own = plan.own.peer_url
     try:
-        async with asyncio.timeout(REMOVAL_LIMIT_S):
+        async with asyncio.timeout(REMOVAL_TIMEOUT_S):
             while True:
                 try:
                     members = await etcd_client.members(timeout_s=5.0)

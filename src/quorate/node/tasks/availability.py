@@ -23,7 +23,7 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 5.0
-READ_LIMIT_S: Final = 15.0
+READ_TIMEOUT_S: Final = 15.0
 BATCH: Final = 200
 """How many groups are recorded in one transaction."""
 
@@ -83,7 +83,7 @@ class AvailabilityTask:
     async def _read(self, wall_s: float) -> None:
         """Read all records, and determine how long the cluster had no coordinator."""
         snapshot = await self._context.store.read(
-            keys=(keys.LAST_COORDINATOR,), prefixes=(keys.AVAILABILITY,), timeout_s=READ_LIMIT_S
+            keys=(keys.LAST_COORDINATOR,), prefixes=(keys.AVAILABILITY,), timeout_s=READ_TIMEOUT_S
         )
         self._known, last = {}, None
         for item in snapshot.items:

@@ -32,7 +32,7 @@ from quorate.ports.store import StoreError
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 CHECK_INTERVAL_S: Final = 5.0
-DISK_LIMIT_S: Final = 60.0
+DISK_TIMEOUT_S: Final = 60.0
 
 
 class BackupTask:
@@ -46,7 +46,7 @@ class BackupTask:
         self._view = context.view
         self._store = context.store
         self._take = take
-        self._disk = DiskWork("the directory of scheduled backups", DISK_LIMIT_S)
+        self._disk = DiskWork("the directory of scheduled backups", DISK_TIMEOUT_S)
         self._last: tuple[Known[BackupStatus] | None, BackupStatus] | None = None
         """The result of this node's last backup, and the stored record that it replaces."""
 

@@ -29,9 +29,9 @@ class CheckTargets:
 
     def __init__(self, spec: CheckSpec) -> None:
         self._spec = spec
-        self._limit_s = spec.timeout_ms / 1000
+        self._timeout_s = spec.timeout_ms / 1000
         # A call on a dead mount cannot be cancelled. It keeps its thread, and no further call starts.
-        self._threads = {text: DiskWork(text, 2 * self._limit_s) for text in spec.targets}
+        self._threads = {text: DiskWork(text, 2 * self._timeout_s) for text in spec.targets}
 
     async def try_once(self) -> str:
         """Probe all targets concurrently. Return "" as soon as one succeeds, otherwise their errors."""
@@ -49,7 +49,7 @@ class CheckTargets:
 
     async def _problem(self, text: str) -> str:
         try:
-            async with asyncio.timeout(self._limit_s):
+            async with asyncio.timeout(self._timeout_s):
                 return await self._try(text)
         except (TimeoutError, DiskNotResponding):
             return f"no response within {amount_text(self._spec.timeout_ms, 'ms')}"
@@ -61,7 +61,7 @@ class CheckTargets:
             case None:
                 return "it has a wrong form"
             case HttpCheck(url):
-                return await request_from(url, 2 * self._limit_s)
+                return await request_from(url, 2 * self._timeout_s)
             case TcpCheck(host, port):
                 await connect_to(host, port)
             case PingCheck(address):
@@ -72,7 +72,7 @@ class CheckTargets:
                 return await self._threads[text].run(partial(_space_problem, target))
             case CommandCheck(arguments):
                 return await self._threads[text].run(
-                    partial(_command_problem, arguments, self._spec.user, self._limit_s)
+                    partial(_command_problem, arguments, self._spec.user, self._timeout_s)
                 )
             case _ as unreachable:
                 assert_never(unreachable)
@@ -93,7 +93,7 @@ def _space_problem(target: FreeCheck) -> str:
     return "" if is_enough else f"only {size_text(free)} ({percent} %) are free"
 
 
-def _command_problem(arguments: tuple[str, ...], user: str, limit_s: float) -> str:
+def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) -> str:
     try:
         account = pwd.getpwnam(user)
     except KeyError:
@@ -102,7 +102,7 @@ def _command_problem(arguments: tuple[str, ...], user: str, limit_s: float) -> s
         return f"it must not run as root, because {reason}; {RUN_REMEDY}"
     ended = ChildProgram(
         arguments,
-        limit_s=limit_s,
+        timeout_s=timeout_s,
         most_bytes=MOST_CHARACTERS,
         keeps_end=True,
         errors="in output",

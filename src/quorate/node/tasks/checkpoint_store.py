@@ -21,8 +21,8 @@ from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
 from quorate.model.resources.copies import stored_id
 from quorate.ports.store import Store
 
-READ_LIMIT_S: Final = 5.0
-WRITE_LIMIT_S: Final = 5.0
+READ_TIMEOUT_S: Final = 5.0
+WRITE_TIMEOUT_S: Final = 5.0
 
 
 class StoredCheckpoint(LocalValue):
@@ -41,7 +41,7 @@ async def read_stored_checkpoint(store: Store, resource: str, own: str) -> Store
     """
     key = keys.checkpoint(resource, own)
     snapshot = await store.read(
-        keys=(key,), prefixes=(f"{keys.CHECKPOINT_DATA}{resource}/{own}/",), timeout_s=READ_LIMIT_S
+        keys=(key,), prefixes=(f"{keys.CHECKPOINT_DATA}{resource}/{own}/",), timeout_s=READ_TIMEOUT_S
     )
     item = snapshot.get(key)
     if item is None:
@@ -112,7 +112,7 @@ class CheckpointWriter:
                 return None
             before = previous.record
             for number in range(1, len(chunks)):
-                if not (await self._store.commit(guards, [put(number)], timeout_s=WRITE_LIMIT_S)).succeeded:
+                if not (await self._store.commit(guards, [put(number)], timeout_s=WRITE_TIMEOUT_S)).succeeded:
                     return None
         state = replace(wanted, slot=slot, chunks=len(chunks), size_bytes=len(content), begun_chunks=before.most)
         deletions = [Delete(keys.checkpoint_chunk(resource, own, before.slot, n)) for n in range(before.chunks)]
@@ -150,5 +150,5 @@ class CheckpointWriter:
             return None
         key = keys.checkpoint(resource, own)
         current: Guard = guard(key, previous)
-        done = await self._store.commit((*guards, current), (Put(key, encode(state)), *more), timeout_s=WRITE_LIMIT_S)
+        done = await self._store.commit((*guards, current), (Put(key, encode(state)), *more), timeout_s=WRITE_TIMEOUT_S)
         return Known(state, done.position.revision) if done.succeeded else None

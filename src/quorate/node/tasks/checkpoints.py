@@ -8,7 +8,7 @@
   While it waits, the group counts as coming online, so nothing takes it for stopped. If a resource restarts on the same
   node and its last changes could not be saved, nothing is restored: the local files are the newest.
 - After a resource has stopped, its file trees are saved once more, to include what it wrote while going offline. The
-  host's report of the stop is delayed for at most `LAST_SAVE_LIMIT_S`. Meanwhile the resource counts as running, so it
+  host's report of the stop is delayed for at most `LAST_SAVE_TIMEOUT_S`. Meanwhile the resource counts as running, so it
   does not start on another node yet.
 
 Files are read and written in threads. A hung disk affects only the resources with checkpoints on it.
@@ -39,9 +39,9 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.file_tree import pack_tree, unpack_tree
 
 CHECK_INTERVAL_S: Final = 1.0
-DISK_LIMIT_S: Final = 10.0
-LAST_SAVE_LIMIT_S: Final = 3.0
-READ_LIMIT_S: Final = 15.0
+DISK_TIMEOUT_S: Final = 10.0
+LAST_SAVE_TIMEOUT_S: Final = 3.0
+READ_TIMEOUT_S: Final = 15.0
 """How long this node retries reading a checkpoint from the store before a restore."""
 RETRY_S: Final = 0.2
 BYTES_PER_S: Final = 100_000
@@ -178,8 +178,8 @@ class CheckpointTask:
             watched.state = Known(stored.state, stored.revision) if stored.revision is not None else None
 
     async def _read(self, own: str, point: Checkpoint) -> StoredCheckpoint:
-        """Read a checkpoint from the store, retrying for `READ_LIMIT_S` if it does not respond."""
-        end_s = self._now() + READ_LIMIT_S
+        """Read a checkpoint from the store, retrying for `READ_TIMEOUT_S` if it does not respond."""
+        end_s = self._now() + READ_TIMEOUT_S
         while True:
             try:
                 return await read_stored_checkpoint(self._store, own, point.id)
@@ -191,16 +191,18 @@ class CheckpointTask:
     # ---------------------------------------------------------------- while online, and just after
 
     async def save_last_changes(self, spec: ResourceSpec) -> None:
-        """Save the last changes of a resource that has just stopped. Give up after `LAST_SAVE_LIMIT_S`."""
+        """Save the last changes of a resource that has just stopped. Give up after `LAST_SAVE_TIMEOUT_S`."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(LAST_SAVE_LIMIT_S):
+            async with asyncio.timeout(LAST_SAVE_TIMEOUT_S):
                 for point in spec.checkpoints:
                     await self._check_tree(spec, point, hurry=True)
 
     def _watch(self, resource: str, point: Checkpoint) -> _WatchedTree:
         made = self._watched.get((resource, point.id))
         if made is None:
-            made = self._watched[resource, point.id] = _WatchedTree(DiskWork(f"the disk of {point.path}", DISK_LIMIT_S))
+            made = self._watched[resource, point.id] = _WatchedTree(
+                DiskWork(f"the disk of {point.path}", DISK_TIMEOUT_S)
+            )
         return made
 
     async def _check_tree(self, spec: ResourceSpec, point: Checkpoint, *, hurry: bool) -> None:

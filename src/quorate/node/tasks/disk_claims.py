@@ -25,7 +25,7 @@ from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.threads import in_thread
 from quorate.wire.program_requests import DONE, ProgramAnswer, refusal
 
-STORE_LIMIT_S: Final = 5.0
+STORE_TIMEOUT_S: Final = 5.0
 RETRY_S: Final = 0.05
 
 
@@ -53,7 +53,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
                 return refusal(423, _taken(device, names[others[uuid]]))
         record = Put(keys.DISK_CLAIMS, encode(DiskClaims(users=others | wanted)))
         try:
-            if (await context.store.commit((*guards, unchanged), [record], timeout_s=STORE_LIMIT_S)).succeeded:
+            if (await context.store.commit((*guards, unchanged), [record], timeout_s=STORE_TIMEOUT_S)).succeeded:
                 return DONE
         except OutcomeUnknown:
             continue  # the next read shows whether the write was applied
@@ -64,7 +64,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
 async def claim_problems(store: Store, device: str) -> tuple[Problem, ...]:
     """Return a problem if a resource has claimed a device that should become the quorum disk. Raises StoreError."""
     try:
-        uuid = await DiskWork(device, STORE_LIMIT_S).run(lambda: disk_ids.read_tag(device, "UUID"))
+        uuid = await DiskWork(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_tag(device, "UUID"))
     except (OSError, DiskNotResponding):
         return ()  # the check of the storage refuses a disk that cannot be read
     users, _ = await _read(store)
@@ -79,7 +79,7 @@ def _taken(device: str, resource: str) -> Problem:
 async def _read(store: Store) -> tuple[dict[str, str], Guard]:
     """Return the claims, and the guard that they have not changed."""
     key = keys.DISK_CLAIMS
-    item = (await store.read(keys=(key,), timeout_s=STORE_LIMIT_S)).get(key)
+    item = (await store.read(keys=(key,), timeout_s=STORE_TIMEOUT_S)).get(key)
     if item is None:
         return {}, Absent(key)
     return decode(item.value, DiskClaims, key).users, Unchanged(key, item.mod_revision)
@@ -90,7 +90,7 @@ async def _names(store: Store, users: Mapping[str, str], name_of: Callable[[Reso
     names = {}
     for user in set(users.values()):
         key = keys.SPEC_RESOURCE + user
-        if (item := (await store.read(keys=(key,), timeout_s=STORE_LIMIT_S)).get(key)) is not None:
+        if (item := (await store.read(keys=(key,), timeout_s=STORE_TIMEOUT_S)).get(key)) is not None:
             names[user] = name_of(decode(item.value, ResourceSpec, key))
     return names
 

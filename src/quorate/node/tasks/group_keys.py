@@ -33,7 +33,7 @@ PREFIX: Final = f"{KEYS}/"
 PREVIOUS_PREFIXES: Final = ("job-runs/", "replicas/")
 """Programs cannot use these keys. Versions 1.0 and 1.1 read them for a resource that has stored no value yet."""
 ATTRIBUTES: Final = "/v1/node-attributes/"
-STORE_LIMIT_S: Final = 5.0
+STORE_TIMEOUT_S: Final = 5.0
 RETRY_S: Final = 0.05
 BYTES_PER_S: Final = 100_000
 """How many bytes a second a group may write on average. Each write counts all keys of the group."""
@@ -163,7 +163,7 @@ class GroupKeys:
 
     async def _read(self, key: str) -> tuple[GroupData, int | None]:
         """Return the record with this store key, and its revision, which is None if there is no record."""
-        snapshot = await self._context.store.read(keys=(key,), timeout_s=STORE_LIMIT_S)
+        snapshot = await self._context.store.read(keys=(key,), timeout_s=STORE_TIMEOUT_S)
         item = snapshot.get(key)
         return group_data_in(snapshot, key), item.mod_revision if item is not None else None
 
@@ -193,7 +193,7 @@ class GroupKeys:
             unchanged = Unchanged(key, revision) if revision is not None else Absent(key)
             try:
                 done = await self._context.store.commit(
-                    (*guards, unchanged), [Put(key, record)], timeout_s=STORE_LIMIT_S
+                    (*guards, unchanged), [Put(key, record)], timeout_s=STORE_TIMEOUT_S
                 )
             except OutcomeUnknown:
                 continue  # the next read shows whether the write was applied

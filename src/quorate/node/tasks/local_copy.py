@@ -36,8 +36,8 @@ MIN_PAUSE_S: Final = 2.0
 PAUSE_S: Final = 30.0
 MAX_TIME_SHARE: Final = 0.02
 """The maximum fraction of its time that a node spends on snapshots."""
-DISK_LIMIT_S: Final = 30.0
-READ_LIMIT_S: Final = 10.0
+DISK_TIMEOUT_S: Final = 30.0
+READ_TIMEOUT_S: Final = 10.0
 
 
 class LocalCopyTask:
@@ -57,7 +57,7 @@ class LocalCopyTask:
         unknown."""
         self._archived: tuple[Path, BackupManifest] | None = None
         self._compared = False
-        self._disk = DiskWork(f"the disk of {path}", DISK_LIMIT_S)
+        self._disk = DiskWork(f"the disk of {path}", DISK_TIMEOUT_S)
 
     async def run(self) -> None:
         """Write a snapshot after store changes, with pauses in between. Never returns."""
@@ -77,7 +77,7 @@ class LocalCopyTask:
         await self._check_archived()
         if self._view.cluster is None or self._view.position.revision <= self._copied_revision:
             return
-        snapshot = await self._store.read(prefixes=keys.REPLICA, timeout_s=READ_LIMIT_S)
+        snapshot = await self._store.read(prefixes=keys.REPLICA, timeout_s=READ_TIMEOUT_S)
         archive = await self._pack(snapshot)
         await self._compare(snapshot)
         try:
@@ -98,7 +98,7 @@ class LocalCopyTask:
             return False
         if previous is None:
             return False
-        now = await self._store.read(prefixes=keys.REPLICA, timeout_s=READ_LIMIT_S)
+        now = await self._store.read(prefixes=keys.REPLICA, timeout_s=READ_TIMEOUT_S)
         return lacks_changes(now, self._cluster_id, previous)
 
     async def _compare(self, now: Snapshot) -> None:

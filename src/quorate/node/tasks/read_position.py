@@ -18,7 +18,7 @@ from quorate.node.log import log
 from quorate.runtime.threads import in_thread
 
 PAUSE_S: Final = 0.3
-READ_LIMIT_S: Final = 1.0
+READ_TIMEOUT_S: Final = 1.0
 
 
 class ReadPosition(Value, frozen=True, kw_only=True):
@@ -72,7 +72,7 @@ class ReadPositionTask:
         """Return True if the store lacks changes that this node has read. Raises StoreError."""
         if self._previous is None:
             return False
-        now = await self._store.read(keys=[keys.FORMED], timeout_s=READ_LIMIT_S)
+        now = await self._store.read(keys=[keys.FORMED], timeout_s=READ_TIMEOUT_S)
         formed = now.get(keys.FORMED)
         at = now.position
         return formed is not None and not self._previous.goes_on(at.generation, at.revision, formed.mod_revision)

@@ -22,7 +22,7 @@ from quorate.ports.store import StoreError
 
 START_DELAY_S: Final = 120.0
 CHECK_INTERVAL_S: Final = 3600.0
-READ_LIMIT_S: Final = 15.0
+READ_TIMEOUT_S: Final = 15.0
 BATCH: Final = 400
 """How many audit records are deleted in one transaction. Each audit record needs two deletions."""
 
@@ -52,7 +52,7 @@ class RetentionTask:
         if known is None or coordinator is None or not self._context.leads():
             return
         guard, cluster = Unchanged(keys.COORDINATOR, coordinator.revision), known.record
-        snapshot = await self._store.read(prefixes=(keys.AUDIT, keys.TOKEN), timeout_s=READ_LIMIT_S)
+        snapshot = await self._store.read(prefixes=(keys.AUDIT, keys.TOKEN), timeout_s=READ_TIMEOUT_S)
         deletable = records_to_delete(
             (
                 Entry(item.key.removeprefix(keys.AUDIT), item.mod_revision)

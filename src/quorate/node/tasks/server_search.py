@@ -18,11 +18,11 @@ USERS_VALID_S: Final = 60.0
 class ServerSearch:
     """Finds servers outside this node's sandboxes. `sentinel` is the PID of its sentinel."""
 
-    def __init__(self, kind: str, sentinel: int, limit_s: float) -> None:
+    def __init__(self, kind: str, sentinel: int, timeout_s: float) -> None:
         self.has_failed = False
         """True if the last search failed or timed out."""
         self._kind, self._sentinel = kind, sentinel
-        self._thread = DiskWork("a disk or the user database", limit_s)
+        self._thread = DiskWork("a disk or the user database", timeout_s)
         self._users: dict[tuple[str, ...], set[int]] = {}
         self._users_until_s = 0.0
         self._processes: dict[tuple[int, int, int], Process | None] = {}

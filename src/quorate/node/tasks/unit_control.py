@@ -98,7 +98,7 @@ class UnitControlTask:
         if is_first_attempt:
             log.info("unit control", detail=f"{unit} runs outside of the cluster; it is stopped here")
         try:
-            await systemd.stop_units(*form.members, limit_s=STOP_WAIT_S)
+            await systemd.stop_units(*form.members, timeout_s=STOP_WAIT_S)
         except SystemdFailed as problem:
             if is_first_attempt:
                 log.warning("unit control", detail=f"{unit} has not stopped yet: {problem}")

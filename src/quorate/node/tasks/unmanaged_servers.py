@@ -43,9 +43,9 @@ GRACE_S: Final = 3.0
 RECHECK_S: Final = 10.0
 """After a maintenance, the owner gets this time to report that its virtual machine was moved by hand."""
 SHOWN_S: Final = 600.0
-SEARCH_LIMIT_S: Final = 5.0
+SEARCH_TIMEOUT_S: Final = 5.0
 """The timeout of a search. A hung search delays those for other types once, by this time."""
-JOIN_LIMIT_S: Final = 20.0
+JOIN_TIMEOUT_S: Final = 20.0
 """For this long after its start, the daemon acts neither on the saved list nor on the lack of a first lease."""
 _DEFAULTS: Final = {kind.name: {one.name: one.default for one in kind.properties} for kind in (POSTGRESQL, REDIS)}
 
@@ -68,14 +68,14 @@ class Watch(Value, frozen=True, kw_only=True):
 class UnmanagedServerTask:
     """Searches for unmanaged servers every second. `sentinel` is the PID of this node's sentinel."""
 
-    def __init__(self, context: NodeContext, sentinel: int, search_limit_s: float = SEARCH_LIMIT_S) -> None:
+    def __init__(self, context: NodeContext, sentinel: int, search_timeout_s: float = SEARCH_TIMEOUT_S) -> None:
         self._context = context
         self.wake = Wake((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_INTERVAL_S)
         self.report = ServersFact()
         self._watches: Mapping[str, Watch] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
-        self._searches = {kind: ServerSearch(kind, sentinel, search_limit_s) for kind in FINDERS}
-        self._disk = DiskWork("the disk of this node", search_limit_s)
+        self._searches = {kind: ServerSearch(kind, sentinel, search_timeout_s) for kind in FINDERS}
+        self._disk = DiskWork("the disk of this node", search_timeout_s)
         self._joins_until_s: float | None = None
         self._seen = set[str]()
         self._guarded: dict[str, str] = {}
@@ -199,12 +199,12 @@ class UnmanagedServerTask:
         return found
 
     def _is_joining(self, now_s: float) -> bool:
-        """Return True until the node has read the cluster database and had a lease, at most for `JOIN_LIMIT_S`."""
+        """Return True until the node has read the cluster database and had a lease, at most for `JOIN_TIMEOUT_S`."""
         report = self._context.report
         if self._context.view.cluster is not None and report is not None and report.now < report.lease_until:
             self._joins_until_s = now_s
         elif self._joins_until_s is None:
-            self._joins_until_s = now_s + JOIN_LIMIT_S
+            self._joins_until_s = now_s + JOIN_TIMEOUT_S
         return now_s < self._joins_until_s
 
     def _has_lease(self) -> bool:

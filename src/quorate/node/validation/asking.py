@@ -16,7 +16,7 @@ from quorate.core.validation.storage import unused_disks
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.shown_text import counted
 from quorate.node.config.settings import Settings
-from quorate.node.validation.conversation import LIMIT_S, Conversation, Silent
+from quorate.node.validation.conversation import TIMEOUT_S, Conversation, Silent
 from quorate.node.validation.dialogue import HeardProbes, Listening
 from quorate.node.validation.facts import wall_time_s
 from quorate.node.validation.joining import RunningCluster
@@ -54,7 +54,7 @@ async def measure_machines(
     """
     nodes = cluster.nodes if cluster is not None else {}
     keys, secret = dict.fromkeys(storage, ""), secrets.token_hex(16)
-    locks, worker = SharedLocks(keys, secret), Worker("the shared storage", LIMIT_S)
+    locks, worker = SharedLocks(keys, secret), Worker("the shared storage", TIMEOUT_S)
     openings = {f"{name}'" if name in nodes else name: opening for name, opening in openings.items()}
     say(f"asking {counted(len(openings), 'machine')}: {', '.join(openings)}")
     conversations: list[Conversation] = []

@@ -15,7 +15,7 @@ from quorate.runtime.process_setup import callers_environment
 V = TypeVar("V", bound=Value)
 ERROR_LENGTH: Final = 300
 """How many trailing characters of a command's stderr are shown."""
-LIMIT_S: Final = 20.0
+TIMEOUT_S: Final = 20.0
 """The timeout for one response of a machine."""
 
 
@@ -38,13 +38,13 @@ class Conversation:
     async def receive(self, kind: type[V]) -> V:
         """Return the next message of the machine. Raises Silent."""
         try:
-            async with asyncio.timeout(LIMIT_S):
+            async with asyncio.timeout(TIMEOUT_S):
                 line = await self._answers.readline()
                 if not line:
                     raise Silent(await self._last_error())
                 return decode(line, kind, "answer")
         except TimeoutError:
-            raise Silent(f"no response within {LIMIT_S:.0f} s") from None
+            raise Silent(f"no response within {TIMEOUT_S:.0f} s") from None
         except (Damaged, ValueError) as problem:
             raise Silent(f"its response cannot be read: {problem}") from problem
         except OSError as problem:

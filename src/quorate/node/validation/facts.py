@@ -34,9 +34,9 @@ from quorate.schema.validation import MachineAddress, MachineFacts
 PROGRAMS: Final = ("podman", "virsh", "vgs", "ganesha.nfsd", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
 """Programs that only some resource types need."""
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-NAME_LIMIT_S: Final = 3.0
+DNS_TIMEOUT_S: Final = 3.0
 """The timeout for resolving a host name. A DNS server may not respond."""
-DUPLICATE_LIMIT_MS: Final = 500
+DUPLICATE_TIMEOUT_MS: Final = 500
 """The timeout of duplicate address detection."""
 _CLOCK_ERROR: Final = 5
 """TIME_ERROR: what ntp_adjtime(3) returns if the clock is not synchronized."""
@@ -86,7 +86,7 @@ async def resolve(host_names: Iterable[str]) -> dict[str, tuple[str, ...]]:
 
     async def find(host_name: str) -> tuple[str, tuple[str, ...]]:
         with contextlib.suppress(OSError, UnicodeError, TimeoutError):
-            async with asyncio.timeout(NAME_LIMIT_S):
+            async with asyncio.timeout(DNS_TIMEOUT_S):
                 found = await loop.getaddrinfo(host_name, None, type=socket.SOCK_STREAM)
                 return host_name, tuple(dict.fromkeys(str(entry[4][0]).partition("%")[0] for entry in found))
         return host_name, ()
@@ -168,7 +168,7 @@ async def _address(neighbours: Neighbours, link: Link, one: InterfaceAddress) ->
     # A virtual IP can move to another node meanwhile, which would take this probe for a conflict.
     if link.has_neighbours and not one.expires:
         with contextlib.suppress(OSError):  # only root can send this probe
-            used_by = await neighbours.probe(link.name, one.address, DUPLICATE_LIMIT_MS)
+            used_by = await neighbours.probe(link.name, one.address, DUPLICATE_TIMEOUT_MS)
     return MachineAddress(
         address=one.address,
         prefix_length=one.prefix_length,

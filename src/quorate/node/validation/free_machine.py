@@ -19,9 +19,9 @@ from quorate.runtime.threads import in_thread
 
 WRITES: Final = 100
 WRITE_BYTES: Final = 4096
-STORAGE_LIMIT_S: Final = 5.0
+STORAGE_TIMEOUT_S: Final = 5.0
 """The timeout for a shared directory or disk."""
-LIMIT_S: Final = 2.0
+MAX_TEST_S: Final = 2.0
 """The maximum duration of the latency test: no write starts after it."""
 
 
@@ -38,7 +38,7 @@ async def storage_problems(path: str) -> tuple[Problem, ...]:
     A directory briefly gets a small file. A disk is not modified.
     """
     kind: StorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
-    return await quorum_storage_problems(kind, path, limit_s=STORAGE_LIMIT_S)
+    return await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
 
 
 def measure_sync_ms(file_paths: FilePaths) -> float:
@@ -60,7 +60,7 @@ def measure_sync_ms(file_paths: FilePaths) -> float:
 def _write(descriptor: int) -> float:
     block = os.urandom(WRITE_BYTES)
     began_s, writes, passed_s = time.perf_counter(), 0, 0.0
-    while writes < WRITES and passed_s < LIMIT_S:
+    while writes < WRITES and passed_s < MAX_TEST_S:
         os.write(descriptor, block)
         os.fdatasync(descriptor)
         writes, passed_s = writes + 1, time.perf_counter() - began_s

@@ -26,9 +26,9 @@ from quorate.node.validation.conversation import Conversation
 from quorate.node.validation.dialogue import LINE_LIMIT_BYTES
 from quorate.wire.join_token import SECRET_BYTES, JoinToken, encode_token
 
-HELLO_LIMIT_S: Final = 5.0
+HELLO_TIMEOUT_S: Final = 5.0
 """How long a connected machine has to send the secret."""
-CONNECT_LIMIT_S: Final = 5.0
+CONNECT_TIMEOUT_S: Final = 5.0
 
 
 async def wait_for_machines(
@@ -48,7 +48,7 @@ async def wait_for_machines(
     async def welcome(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         expected, name = f"{secret.hex()} ".encode(), None
         with contextlib.suppress(TimeoutError, OSError, ValueError, EOFError):
-            async with asyncio.timeout(HELLO_LIMIT_S):
+            async with asyncio.timeout(HELLO_TIMEOUT_S):
                 # A line can be megabytes long, so none is read from an unauthenticated client.
                 if hmac.compare_digest(await reader.readexactly(len(expected)), expected):
                     name = (await reader.readline()).decode(errors="replace").strip()
@@ -97,7 +97,7 @@ async def connect(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.Strea
     why: list[str] = []
     for host, port in token.endpoints:
         try:
-            async with asyncio.timeout(CONNECT_LIMIT_S):
+            async with asyncio.timeout(CONNECT_TIMEOUT_S):
                 reader, writer = await asyncio.open_connection(host, port, ssl=context, limit=LINE_LIMIT_BYTES)
         except (OSError, TimeoutError) as problem:
             why.append(f"{host}: {os.strerror(problem.errno) if problem.errno else 'no response'}")

@@ -31,7 +31,7 @@ INTERVAL_S: Final = 0.01
 """The time between two packets to the same machine, in seconds."""
 ANSWER_LIMIT_S: Final = 1.0
 """How long to wait for replies after the last packet."""
-CONNECT_LIMIT_S: Final = 2.0
+CONNECT_TIMEOUT_S: Final = 2.0
 LARGEST_BYTES: Final = 9000
 """The maximum packet size that is tested."""
 _IP_MTU_DISCOVER: Final = 10
@@ -207,7 +207,7 @@ def _refuse_fragments(sock: socket.socket) -> None:
 async def _is_blocked(own: str, address: str, port: int) -> bool:
     """Return True if this machine cannot connect to a TCP port."""
     try:
-        async with asyncio.timeout(CONNECT_LIMIT_S):
+        async with asyncio.timeout(CONNECT_TIMEOUT_S):
             _, writer = await asyncio.open_connection(address, port, local_addr=(own, 0))
     except (OSError, TimeoutError):
         return True

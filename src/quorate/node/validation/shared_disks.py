@@ -19,7 +19,7 @@ from quorate.adapters.scsi.disks import Disk, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.schema.validation import ReservationTrial
 
-COMMAND_LIMIT_S: Final = 5.0
+COMMAND_TIMEOUT_S: Final = 5.0
 """The timeout of a SCSI command."""
 _KEY_BITS: Final = 56
 """The number of key bits that all machines of one validation share. The rest hold the machine's number."""
@@ -27,12 +27,12 @@ _KEY_BITS: Final = 56
 
 def open_unused(disk: str) -> Disk:
     """Open a disk that nothing on this machine uses. Raises OSError."""
-    return open_disk(disk, limit_s=COMMAND_LIMIT_S, exclusive=True)
+    return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S, exclusive=True)
 
 
 def open_for_reading(disk: str) -> Disk:
     """Open a disk that may be in use. Raises OSError."""
-    return open_disk(disk, limit_s=COMMAND_LIMIT_S)
+    return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S)
 
 
 def uses_of(paths: Iterable[str]) -> dict[str, str]:

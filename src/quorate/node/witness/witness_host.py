@@ -81,7 +81,7 @@ NODES_S: Final = 10.0
 """Seconds between refreshes of the nodes' addresses."""
 END_LIMIT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a member."""
-ALONE_LIMIT_S: Final = 2.0
+LOCK_TIMEOUT_S: Final = 2.0
 ASK_PAUSE_S: Final = 0.2
 """Seconds between queries to the nodes whether a member's disk is current."""
 
@@ -386,7 +386,7 @@ async def serve(file_paths: FilePaths, etcd: str = "") -> int:
         raise Refused(problems)
     raise_priority()  # the etcd members inherit it; without it, a busy machine could cost the clusters this vote
     root = witness_root(file_paths)
-    if lock_for_process(root / "lock", ALONE_LIMIT_S) is None:
+    if lock_for_process(root / "lock", LOCK_TIMEOUT_S) is None:
         log(f"another witness process already uses {root}", "witness")
         return 1
     ending = asyncio.Event()

@@ -18,7 +18,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_supervised, start_task
 
 INTERVAL_S: Final = 5.0
-READ_LIMIT_S: Final = 7 * 86_400.0
+READ_TIMEOUT_S: Final = 7 * 86_400.0
 """Longer than any timeout. A process that is blocked on a disk cannot be killed anyway."""
 _WRITES_DONE: Final = (4, 11, 15)
 """The fields for completed writes, discards and flushes in a device's `stat` file (the kernel's block/stat.rst)."""
@@ -62,7 +62,7 @@ class DiskWatch:
         """Read one block with O_DIRECT. An error counts as a response: the kernel reports it to the disk's users."""
         words = ("dd", f"if={self._path}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1")
         with contextlib.suppress(OSError):
-            await ChildProgram(words, limit_s=READ_LIMIT_S).run()
+            await ChildProgram(words, timeout_s=READ_TIMEOUT_S).run()
 
     def _finished_writes(self) -> int | None:
         """Return how many writes the device has completed, or None if no write is in flight."""

@@ -44,15 +44,15 @@ from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, Mount
 from quorate.wire.holdings import FileSystemHolding, NetworkFileSystemHolding, ReplicatedDiskHolding
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
 
-PROGRAM_LIMIT_S: Final = 86_400.0
+PROGRAM_TIMEOUT_S: Final = 86_400.0
 """The last-resort timeout for `mount` and `umount`. Normally the resource's own timeout cancels them."""
 ANSWER_LIMIT_S: Final = 5.0
 """The timeout for the server of a network file system to respond."""
 CHECK_INTERVAL_S: Final = 0.02
 HANG_CHECK_S: Final = 1.0
-KILL_LIMIT_S: Final = 2.0
+KILL_TIMEOUT_S: Final = 2.0
 """How long killed processes may take to exit before the file system is shut down regardless."""
-RELEASE_LIMIT_S: Final = 5.0
+RELEASE_TIMEOUT_S: Final = 5.0
 """The timeout for the device to become free after the last unmount."""
 KILL_ROUNDS: Final = 3
 """How many times one stop kills processes that hold a hidden reference. Their user can start new ones."""
@@ -95,7 +95,9 @@ class HostedMounts(Mounts):
         disks = {}
         for device in devices:
             try:
-                disks[device] = await DiskWork(device, disk_ids.LIMIT_S).run(partial(disk_ids.read_tag, device, "UUID"))
+                disks[device] = await DiskWork(device, disk_ids.TIMEOUT_S).run(
+                    partial(disk_ids.read_tag, device, "UUID")
+                )
             except (OSError, DiskNotResponding) as problem:
                 raise DeviceMissing(f"this node cannot read {device}: {problem}") from problem
         answer = await self._ask(ProgramRequest(method="PUT", path=DISKS, body=encode(disks)))
@@ -145,7 +147,7 @@ class HostedMounts(Mounts):
         if not is_network_source(device):
             return True
         # The kernel can wait for the server forever, so query it from a subprocess.
-        return (await ChildProgram(("stat", "--file-system", point), limit_s=ANSWER_LIMIT_S).run()).status == 0
+        return (await ChildProgram(("stat", "--file-system", point), timeout_s=ANSWER_LIMIT_S).run()).status == 0
 
     @override
     async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
@@ -189,10 +191,10 @@ class HostedMounts(Mounts):
         path = file_systems.real_path(device)
         if path not in self._held:
             return
-        for signal_number, limit_s in ((signal.SIGTERM, grace_ms / 1000), (signal.SIGKILL, KILL_LIMIT_S)):
+        for signal_number, timeout_s in ((signal.SIGTERM, grace_ms / 1000), (signal.SIGKILL, KILL_TIMEOUT_S)):
             if await self._unmount(path):
                 break
-            await self._end_holders(path, signal_number, limit_s)
+            await self._end_holders(path, signal_number, timeout_s)
         else:
             if not await self._unmount(path):
                 await self._shut_down(path, write_everything=True)
@@ -220,7 +222,7 @@ class HostedMounts(Mounts):
             # Kill first: a write during the shutdown could be reported as successful although its data are lost.
             await self._end_holders(path, signal.SIGKILL, 0.0)
             await self._shut_down(path, write_everything=False)
-            await self._end_holders(path, signal.SIGKILL, KILL_LIMIT_S)
+            await self._end_holders(path, signal.SIGKILL, KILL_TIMEOUT_S)
         await self._wait_until_released(path, by_force=is_network_source(path))
 
     @override
@@ -280,9 +282,9 @@ class HostedMounts(Mounts):
             self._log(words)
         return not self._mounts(path)
 
-    async def _end_holders(self, path: str, signal_number: signal.Signals, limit_s: float) -> None:
-        """Signal the processes that use the file system, and wait up to `limit_s` for them to exit."""
-        deadline_s = asyncio.get_running_loop().time() + limit_s
+    async def _end_holders(self, path: str, signal_number: signal.Signals, timeout_s: float) -> None:
+        """Signal the processes that use the file system, and wait up to `timeout_s` for them to exit."""
+        deadline_s = asyncio.get_running_loop().time() + timeout_s
         named = False
         while found := await in_thread(_holders, self._mounts(path)):
             if not named:
@@ -310,7 +312,7 @@ class HostedMounts(Mounts):
         """
         now_s, holding = asyncio.get_running_loop().time, self._held[path]
         number = holding.number if isinstance(holding, FileSystemHolding) else 0
-        deadline_s, kill_at_s, kills_left = now_s() + RELEASE_LIMIT_S, None, KILL_ROUNDS
+        deadline_s, kill_at_s, kills_left = now_s() + RELEASE_TIMEOUT_S, None, KILL_ROUNDS
         try:
             while not await in_thread(file_systems.is_released, path):
                 # A killed process holds a mount briefly, or until the first attempt aborts its wait for the server.
@@ -326,7 +328,7 @@ class HostedMounts(Mounts):
                     if not killed:
                         raise MountFailed(await in_thread(_still_in_use, path, number, self._mounts(path)))
                     self._log(f"these processes are killed: {', '.join(killed)}")
-                    deadline_s, kills_left = now_s() + KILL_LIMIT_S, kills_left - 1
+                    deadline_s, kills_left = now_s() + KILL_TIMEOUT_S, kills_left - 1
                 await asyncio.sleep(CHECK_INTERVAL_S)
         except OSError as problem:
             raise MountFailed(f"{path} cannot be opened: {problem}") from problem
@@ -358,7 +360,7 @@ async def find_source(name: str) -> str:
 
 async def wrong_content(device: str, wanted: str) -> str:
     """Describe what a disk contains instead of the expected file system, and the remedy. Return "" if it matches."""
-    work = DiskWork(device, disk_ids.LIMIT_S)
+    work = DiskWork(device, disk_ids.TIMEOUT_S)
     try:
         found = await work.run(partial(disk_ids.read_tag, device, "TYPE"))
         partition_table = "" if found else await work.run(partial(disk_ids.read_tag, device, "PTTYPE"))
@@ -458,7 +460,7 @@ async def _run(*words: str, descriptors: tuple[int, ...] = ()) -> str:
     """Run a program that inherits `descriptors`. Return "" on success, or else its output."""
     ended = await ChildProgram(
         words,
-        limit_s=PROGRAM_LIMIT_S,
+        timeout_s=PROGRAM_TIMEOUT_S,
         keeps_end=True,
         errors="in output",
         descriptors=descriptors,

@@ -251,14 +251,14 @@ class HostedProcesses(Processes):
             raise
         return process
 
-    async def _call(self, sandbox: LaunchedSandbox, program: Program, limit_ms: int) -> CallEnd:
+    async def _call(self, sandbox: LaunchedSandbox, program: Program, timeout_ms: int) -> CallEnd:
         self._check_lease()
         limits = self._limited.limits_of(program)
         # The limits also apply to processes that the program leaves running.
         sandbox.ended.add_done_callback(lambda _: limits.remove())
         launch = self._launch(program, limits.procs_files)
         try:
-            end, output = await self._launcher.call(sandbox, launch, limit_ms / 1000, self._log)
+            end, output = await self._launcher.call(sandbox, launch, timeout_ms / 1000, self._log)
         except LaunchFailed as problem:
             raise CannotStart(str(problem)) from problem
         end = end or Exit()

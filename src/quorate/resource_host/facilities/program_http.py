@@ -20,7 +20,7 @@ from quorate.runtime.tasks import start_task
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, refusal
 from quorate.wire.request_body import receive_body
 
-READ_LIMIT_S: Final = 10.0
+READ_TIMEOUT_S: Final = 10.0
 HEAD_LIMIT_BYTES: Final = 8_192
 BODY_LIMIT_BYTES: Final = 32_768
 
@@ -38,7 +38,7 @@ async def serve_request(
     """
     http = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_LIMIT_BYTES)
     try:
-        async with asyncio.timeout(READ_LIMIT_S):
+        async with asyncio.timeout(READ_TIMEOUT_S):
             request = await _read(http, reader, writer, from_root=from_root)
     except (TimeoutError, ConnectionError):
         return

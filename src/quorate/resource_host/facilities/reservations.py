@@ -26,13 +26,13 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, Reservations, ReservedByOthers
 
-COMMAND_LIMIT_S: Final = 10.0
+COMMAND_TIMEOUT_S: Final = 10.0
 """The timeout for one command to a disk."""
 
 
 def open_data_disk(disk: str) -> Disk:
     """Open a disk that can be reserved. Raises NotReservable and OSError."""
-    return open_disk(disk, limit_s=COMMAND_LIMIT_S)
+    return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S)
 
 
 class HostedReservations(Reservations):

@@ -39,9 +39,9 @@ SETTLING_CHECK_S: Final = 0.005
 """The initial delay before systemd is queried after a process of a unit has exited. It grows up to `SETTLING_S`,
 because a unit may run stop commands."""
 SETTLING_S: Final = 0.5
-CLEAN_UP_LIMIT_S: Final = 5.0
+CLEAN_UP_TIMEOUT_S: Final = 5.0
 """How long systemd may clean up after a unit's main process has crashed. After that, the unit counts as failed."""
-JOURNAL_LIMIT_S: Final = 1.0
+JOURNAL_TIMEOUT_S: Final = 1.0
 """The timeout for reading the journal after a failed start. A restart or failover is delayed by as much."""
 
 
@@ -188,7 +188,7 @@ class HostedUnits(Units):
                     if status.active != "deactivating" or status.has_job:
                         clean_up.reschedule(None)
                     elif clean_up.when() is None:
-                        clean_up.reschedule(asyncio.get_running_loop().time() + CLEAN_UP_LIMIT_S)
+                        clean_up.reschedule(asyncio.get_running_loop().time() + CLEAN_UP_TIMEOUT_S)
                     await _end_of_any([status.main_pid] if status.main_pid else _processes_of(status))
                     status = await self._settled(unit, status)
         on_end(f"{unit} has stopped: {_ending(status)}")
@@ -210,7 +210,7 @@ async def _last_words(unit: str, since_s: float) -> str:
     """Return the unit's last journal lines since a wall-clock time, as a suffix for an error message."""
     words = ("journalctl", f"_SYSTEMD_UNIT={unit}", f"--since=@{since_s:.6f}", "--lines=2", "--output=cat", "--quiet")
     with contextlib.suppress(OSError):
-        ended = await ChildProgram(words, limit_s=JOURNAL_LIMIT_S, most_bytes=400, keeps_end=True).run()
+        ended = await ChildProgram(words, timeout_s=JOURNAL_TIMEOUT_S, most_bytes=400, keeps_end=True).run()
         if lines := ended.output.decode(errors="replace").splitlines():
             return f"; it printed: {' / '.join(lines)}"
     return ""

@@ -23,7 +23,7 @@ class RunningCall(LocalValue):
     resource_id: str
     call: str
     since_s: float
-    limit_s: float
+    timeout_s: float
     ends_by_s: float | None
     last_report: tuple[str, int] | None = None
 
@@ -40,11 +40,11 @@ class CallTable:
         A type's task or callback can also block the event loop while none of its methods is running."""
 
     @contextmanager
-    def running(self, resource_id: str, call: str, limit_s: float, *, pending: bool = False) -> Iterator[None]:
+    def running(self, resource_id: str, call: str, timeout_s: float, *, pending: bool = False) -> Iterator[None]:
         """Register a call for the duration of the `with` block."""
         now_s = running_time_s()
         number = next(self._numbers)
-        self._calls[number] = RunningCall(resource_id, call, now_s, limit_s, None if pending else now_s + limit_s)
+        self._calls[number] = RunningCall(resource_id, call, now_s, timeout_s, None if pending else now_s + timeout_s)
         try:
             yield
         finally:
@@ -55,14 +55,14 @@ class CallTable:
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.ends_by_s is None:
-                self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s)
+                self._calls[number] = replace(call, ends_by_s=now_s + call.timeout_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
         """Reset the deadlines of a resource's calls, unless the progress report repeats the last one."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.ends_by_s is not None and report != call.last_report:
-                self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s, last_report=report)
+                self._calls[number] = replace(call, ends_by_s=now_s + call.timeout_s, last_report=report)
 
     def overdue(self, now_s: float) -> RunningCall | None:
         """Return a call that has exceeded its deadline, or None."""
@@ -73,10 +73,10 @@ class CallTable:
         """Return the call that has run longest. If the event loop hangs, this call is the likely cause."""
         return min(list(self._calls.values()), key=lambda call: call.since_s, default=None)
 
-    def shortest_limit_s(self) -> float | None:
+    def shortest_timeout_s(self) -> float | None:
         """Return the shortest timeout of all running calls, in seconds.
 
         If no call is running, return the shortest timeout of all open resources, or None if there are none.
         """
-        running = [call.limit_s for call in list(self._calls.values())]
+        running = [call.timeout_s for call in list(self._calls.values())]
         return min(running or self.limits_s.copy().values(), default=None)

@@ -64,10 +64,10 @@ class ProgramReports:
         self._expects_notice = True
         await self._stopping.wait()
 
-    async def wait_until_finished(self, limit_s: float) -> None:
-        """Announce the stop. If a program has subscribed to it, wait up to `limit_s` for that program to finish."""
+    async def wait_until_finished(self, timeout_s: float) -> None:
+        """Announce the stop. If a program has subscribed to it, wait up to `timeout_s` for that program to finish."""
         self.announce_stop()
         if self._expects_notice:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(limit_s):
+                async with asyncio.timeout(timeout_s):
                     await self._finished.wait()

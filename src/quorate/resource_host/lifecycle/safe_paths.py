@@ -11,7 +11,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.runtime.disk_work import DiskWork
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
-DISK_LIMIT_S: Final = 30.0
+DISK_TIMEOUT_S: Final = 30.0
 
 
 class SafePaths:
@@ -19,7 +19,7 @@ class SafePaths:
 
     def __init__(self, manifest: Manifest) -> None:
         self._definitions = manifest.properties
-        self._disk = DiskWork("its disk", DISK_LIMIT_S)
+        self._disk = DiskWork("its disk", DISK_TIMEOUT_S)
 
     async def require(self, values: Mapping[str, PropertyValue]) -> None:
         """Raise CannotComeOnlineHere if root must not use a path. Directory ownership can differ between nodes."""

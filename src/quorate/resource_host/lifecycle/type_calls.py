@@ -37,8 +37,8 @@ class TypeCalls:
 
     def limit(self, deadlock_timeout_ms: int) -> None:
         """Set the timeout for all further calls."""
-        self._limit_s = NEVER_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
-        self._table.limits_s[self._resource_id] = self._limit_s
+        self._timeout_s = NEVER_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
+        self._table.limits_s[self._resource_id] = self._timeout_s
 
     def forget(self) -> None:
         """Remove the timeout, because the resource is closed."""
@@ -54,7 +54,7 @@ class TypeCalls:
     @contextlib.contextmanager
     def listed(self, name: str, *, pending: bool = False) -> Iterator[None]:
         """Register a call with the watchdog thread for the `with` block, without waiting for other calls."""
-        with self._table.running(self._resource_id, name, self._limit_s, pending=pending):
+        with self._table.running(self._resource_id, name, self._timeout_s, pending=pending):
             yield
 
     def spawn(self, name: str, work: Coroutine[Any, Any, None]) -> None:

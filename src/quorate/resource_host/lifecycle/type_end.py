@@ -14,7 +14,7 @@ from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
 from quorate.sdk.resource_type import LogLevel, ResourceType
 
-UNWIND_LIMIT_S: Final = 0.05
+UNWIND_TIMEOUT_S: Final = 0.05
 """How long to wait for the type's canceled calls before `terminate` is called.
 
 It must be short, because the time for stopping resources (G) is only 100 ms in the profile `fast`."""
@@ -54,7 +54,7 @@ class TypeEnd:
         """
         cancelled = self._calls.interrupt()
         if cancelled:
-            await asyncio.wait(cancelled, timeout=UNWIND_LIMIT_S)
+            await asyncio.wait(cancelled, timeout=UNWIND_TIMEOUT_S)
         failures = 0
         while not await self._ends(cancelled):
             failures += 1

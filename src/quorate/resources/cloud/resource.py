@@ -36,7 +36,7 @@ RETRY_PAUSES_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 """The backoff delays after failed attempts. They grow because clouds rate-limit requests."""
 MANY_CORRECTIONS: Final = 3
 CORRECTION_PERIOD_S: Final = 600.0
-CHECK_LIMIT_S: Final = 0.5
+CHECK_TIMEOUT_S: Final = 0.5
 """The timeout for the metadata service in `check_node`."""
 
 
@@ -57,7 +57,7 @@ class CloudAddress(ResourceType):
             return check_program("command_line", provider.program, settings.user)
         reason, is_installed = "", shutil.which(provider.program) is not None
         try:
-            async with asyncio.timeout(CHECK_LIMIT_S):
+            async with asyncio.timeout(CHECK_TIMEOUT_S):
                 await provider.identify()
         except (CloudError, TimeoutError) as problem:
             reason = str(problem) or f"the metadata service at {settings.metadata_url} does not respond"

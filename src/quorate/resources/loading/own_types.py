@@ -255,7 +255,7 @@ def _ask(name: str, version: str) -> ManifestAnswer:
 def _run_reader(*arguments: str, code: bytes = b"") -> ManifestAnswer:
     words = python_module("quorate.resources.loading.manifest_reader", *arguments)
     text = (
-        ChildProgram(words, limit_s=ANSWER_LIMIT_S, input=code, errors="dropped", environment=quorate_environment())
+        ChildProgram(words, timeout_s=ANSWER_LIMIT_S, input=code, errors="dropped", environment=quorate_environment())
         .run_blocking()
         .output
     )

@@ -52,7 +52,7 @@ DEPTH: Final = "monitor_depth"
 PROMOTE: Final = "promote"
 LIMITS: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
 """The timeout property of each action."""
-LONGEST_LIMIT_MS: Final = 86_400_000
+MAX_TIMEOUT_MS: Final = 86_400_000
 OWN_PROPERTIES: Final = frozenset({DEPTH, PROMOTE, *LIMITS.values()})
 """The properties that are not passed to the agent as parameters."""
 PACEMAKER: Final = Path(__file__).with_name("pacemaker")
@@ -66,7 +66,7 @@ NOT_INSTALLED: Final = 5
 NOT_HERE: Final = frozenset({2, 3, 4, 5})
 NOWHERE: Final = 6
 VALIDATE: Final = "validate-all"
-VALIDATE_LIMIT_S: Final = 10.0
+VALIDATE_TIMEOUT_S: Final = 10.0
 WRONG_VALUES: Final = frozenset({2, 6})
 """The exit codes for invalid parameters. All other errors mean that something is missing on this node."""
 WITHOUT_CHECK: Final = frozenset({None, 3})
@@ -268,14 +268,14 @@ class OcfAgent(SandboxedService):
             report_waiting(self.context, doing)
         environment = await self._environment(action, depth, is_probe=is_probe)
         words = (str(agent_path(self.provider, self.agent)), action)
-        limit_ms = self._limit_ms(action, self.context.properties)
-        end = await wait_with_progress(self.context, doing, self._run(words, environment, limit_ms))
+        timeout_ms = self._timeout_ms(action, self.context.properties)
+        end = await wait_with_progress(self.context, doing, self._run(words, environment, timeout_ms))
         if end.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
             # The failure message has only the last lines, but the cause is often in an earlier one.
             for line in [line for line in end.output.splitlines() if line.strip()][-MOST_LOGGED_LINES:]:
                 self.context.log(f"{action}: {line}", level="warning")
         if end.exit_code is None and end.signal is None:
-            limit = f"{LIMITS[action]}={limit_ms}" if action in LIMITS else f"{limit_ms} ms"
+            limit = f"{LIMITS[action]}={timeout_ms}" if action in LIMITS else f"{timeout_ms} ms"
             return CallEnd(exit_code=None, output=f"{end.output}\n{_REASON}the limit is {limit}")
         if action == "stop" and end.exit_code in RUNS | {NOT_RUNNING} and await self._keeps_address(environment):
             return CallEnd(exit_code=1, output=f"{_REASON}it reports success, but the address is still on this node")
@@ -294,15 +294,15 @@ class OcfAgent(SandboxedService):
         return end.exit_code != 0
 
     @classmethod
-    def _limit_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
+    def _timeout_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
         """Return the timeout of an action. `promote` gets at least that of `start`, and `demote` that of `stop`."""
         like = {"promote": "start", "demote": "stop"}.get(action, action)
         given = values.get(LIMITS.get(like, ""))
         if not isinstance(given, int):
-            return cls.metadata.limit_ms(action)
-        return given if like == action else max(given, cls.metadata.limit_ms(action))
+            return cls.metadata.timeout_ms(action)
+        return given if like == action else max(given, cls.metadata.timeout_ms(action))
 
-    async def _run(self, words: tuple[str, ...], environment: dict[str, str], limit_ms: int) -> CallEnd:
+    async def _run(self, words: tuple[str, ...], environment: dict[str, str], timeout_ms: int) -> CallEnd:
         """Run the agent or a Pacemaker shim in the sandbox."""
         assert self._sandbox is not None
         program = Program(
@@ -312,7 +312,7 @@ class OcfAgent(SandboxedService):
             allow_new_privileges=True,  # many agents start their service with `su`
         )
         try:
-            return await self._sandbox.call(program, limit_ms=limit_ms)
+            return await self._sandbox.call(program, limit_ms=timeout_ms)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
 
@@ -331,7 +331,7 @@ class OcfAgent(SandboxedService):
         copies = {f"CRM_meta_{name}": "1" for name in COPIES} | {"CRM_meta_promotable": "true"}
         parameters = {
             **{name: str(value) for name, value in values.items() if value not in (None, "")},
-            "CRM_meta_timeout": str(cls._limit_ms(action, values)),
+            "CRM_meta_timeout": str(cls._timeout_ms(action, values)),
             # Agents tell a probe from a recurring monitor by this value.
             "CRM_meta_interval": "10000" if action == "monitor" and not is_probe else "0",
             "crm_feature_set": "3.15.0",
@@ -367,7 +367,7 @@ class OcfAgent(SandboxedService):
         environment = {"LANG": "C.UTF-8", **cls._variables(VALIDATE, name, values)}
         try:
             ended = ChildProgram(
-                command, limit_s=VALIDATE_LIMIT_S, errors="in output", environment=environment
+                command, timeout_s=VALIDATE_TIMEOUT_S, errors="in output", environment=environment
             ).run_blocking()
         except OSError:
             return None
@@ -414,7 +414,7 @@ def _make_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAge
         description=metadata.words,
         properties=(
             *map(_property, metadata.parameters),
-            *(_limit_property(action, metadata.limit_ms(action)) for action in LIMITS),
+            *(_limit_property(action, metadata.timeout_ms(action)) for action in LIMITS),
             *_depth_property(metadata.depths),
             *_promote_property(metadata.actions, f"{provider}:{name}" not in WITHOUT_PROMOTION),
         ),
@@ -434,9 +434,9 @@ def _limit_property(action: str, proposed_ms: int) -> PropertyDefinition:
         name=LIMITS[action],
         kind=PropertyKind.INTEGER,
         unit="ms",
-        default=min(max(proposed_ms, 100), LONGEST_LIMIT_MS),
+        default=min(max(proposed_ms, 100), MAX_TIMEOUT_MS),
         minimum=100,
-        maximum=LONGEST_LIMIT_MS,
+        maximum=MAX_TIMEOUT_MS,
         takes_effect=TakesEffect.AT_ONCE,
         words=f"longest time for a call of the agent with `{action}`; after it, the call has failed",
     )

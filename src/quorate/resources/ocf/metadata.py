@@ -22,7 +22,7 @@ from quorate.runtime.child_programs import MOST_BYTES, ChildProgram
 
 ROOT: Final = Path("/usr/lib/ocf")
 ANSWER_LIMIT_S: Final = 10.0
-DEFAULT_LIMIT_MS: Final = 60_000
+DEFAULT_TIMEOUT_MS: Final = 60_000
 
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.+-]{0,63}")
 _TIME: Final = re.compile(r"\s*([0-9]{1,6})\s*(ms|s|sec|m|min|h)?\s*")
@@ -55,9 +55,9 @@ class AgentMetadata(LocalValue):
     actions: frozenset[str] = frozenset()
     """The names of the actions that the agent supports."""
 
-    def limit_ms(self, action: str) -> int:
+    def timeout_ms(self, action: str) -> int:
         """Return the advised timeout of an action, or one minute if the agent advises none."""
-        return dict(self.limits_ms).get(action, DEFAULT_LIMIT_MS)
+        return dict(self.limits_ms).get(action, DEFAULT_TIMEOUT_MS)
 
 
 def agent_path(provider: str, name: str) -> Path:
@@ -89,7 +89,9 @@ def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadat
     del size, changed_ns  # only part of the cache key
     environment = {"PATH": f"{os.defpath}:/usr/sbin:/sbin", "LANG": "C.UTF-8", "OCF_ROOT": str(ROOT)}
     environment |= {"OCF_RESOURCE_PROVIDER": provider, "OCF_RESOURCE_TYPE": path.name, "HA_LOGFACILITY": "none"}
-    program = ChildProgram((str(path), "meta-data"), limit_s=ANSWER_LIMIT_S, errors="dropped", environment=environment)
+    program = ChildProgram(
+        (str(path), "meta-data"), timeout_s=ANSWER_LIMIT_S, errors="dropped", environment=environment
+    )
     try:
         output = program.run_blocking().output
     except OSError as problem:

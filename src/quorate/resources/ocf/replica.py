@@ -46,7 +46,7 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, 
 
 TRIED: Final = frozenset({"heartbeat:Stateful", "heartbeat:redis"})
 """The agents that are known to work as clones with our Pacemaker shims, and that use only processes and files."""
-LIMIT_MS: Final = 15_000
+SHIM_TIMEOUT_MS: Final = 15_000
 """The timeout for the Pacemaker shims. They wait 10 s for a daemon that is restarting."""
 CHECK_S: Final = 10.0
 """The monitor interval of a replica that follows the primary."""
@@ -54,7 +54,7 @@ RETRY_S: Final = 1.0
 """The monitor interval of a replica that does not follow a primary yet."""
 COPIES_S: Final = 3.0
 """The interval at which the primary queries which replicas follow it."""
-FOLLOW_LIMIT_S: Final = 60.0
+FOLLOW_TIMEOUT_S: Final = 60.0
 """How long one `rebuild` attempt waits for the replica to follow the primary."""
 INFINITY: Final = 1_000_000
 """The promotion score that agents write as INFINITY."""
@@ -116,7 +116,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def rebuild(self, primary: Replica) -> None:
         """Follow the primary, and wait until the agent permits a promotion of this replica."""
         await self.stand_by(primary)
-        following = within(FOLLOW_LIMIT_S, self._follows.wait())
+        following = within(FOLLOW_TIMEOUT_S, self._follows.wait())
         try:
             await wait_with_progress(self.context, "waiting until the replica follows the primary", following)
         except TimeoutError:
@@ -288,7 +288,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _ask_for_copies(self) -> Copies:
         """Query `crm_mon` for the nodes on which the clone instances run."""
-        end = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), LIMIT_MS)
+        end = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
         try:
             return _read_copies(end.output, agent_instance(self.context.resource_id))
         except ET.ParseError:
@@ -297,7 +297,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def _ask_for_score(self) -> int | None:
         """Return the promotion score that the agent has set for this node. Return None if there is none."""
         words = (str(PACEMAKER / "crm_master"), "-l", "reboot", "-G", "-q")
-        end = await self._run(words, await self._environment("monitor", 0), LIMIT_MS)
+        end = await self._run(words, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
         text = end.output.strip()
         if end.exit_code != 0:
             return None

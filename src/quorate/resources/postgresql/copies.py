@@ -26,7 +26,7 @@ from quorate.sdk.facilities import CallEnd
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
-COPY_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
+COPY_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 ASK_LIMIT_S: Final = 1.0
 """The timeout for a query to the primary. It is short because the cluster may want to seal this replica."""
 FIRST_PAUSE_S: Final = 1.0
@@ -61,7 +61,7 @@ class Copies:
         """Query a primary's WAL state. Return None if it does not respond, or is not promoted soon."""
         slot = [create_slot(slot_name(self._context.node))] * self._server.copies_slots
         try:
-            rows = await self._ask(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, limit_s=ASK_LIMIT_S)
+            rows = await self._ask(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, timeout_s=ASK_LIMIT_S)
         except QueryFailed as problem:
             place = f"{primary.node} ({primary.address}, port {self._server.settings.port})"
             self.silence = f"it cannot reach the primary on {place}: {problem}"
@@ -76,18 +76,18 @@ class Copies:
     async def answers_at(self, primary: Replica, wanted: Settings) -> bool:
         """Return True if the primary responds on the port in `wanted`."""
         try:
-            return bool(await self._ask(primary, IS_PRIMARY, limit_s=ASK_LIMIT_S, settings=wanted))
+            return bool(await self._ask(primary, IS_PRIMARY, timeout_s=ASK_LIMIT_S, settings=wanted))
         except QueryFailed:
             return False
 
     async def failover_slots(self, primary: Replica) -> list[str]:
         """Return the logical slots of the primary that should survive a failover. Raise QueryFailed."""
-        return [name for (name,) in await self._ask(primary, FAILOVER_SLOTS, limit_s=ASK_LIMIT_S)]
+        return [name for (name,) in await self._ask(primary, FAILOVER_SLOTS, timeout_s=ASK_LIMIT_S)]
 
     async def make_tablespaces(self, primary: Replica) -> None:
         """Create directories for the primary's new tablespaces, or the standby would exit. Raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
-            directories = [directory for (directory,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
+            directories = [directory for (directory,) in await self._ask(primary, TABLESPACES, timeout_s=ASK_LIMIT_S)]
             end = await self._server.run(
                 *shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *directories)
             )
@@ -96,16 +96,16 @@ class Copies:
                 raise ResourceFailed(f"a tablespace needs an empty directory that belongs to {user} ({end.text})")
 
     async def _ask(
-        self, primary: Replica, *statements: str, limit_s: float, settings: Settings | None = None
+        self, primary: Replica, *statements: str, timeout_s: float, settings: Settings | None = None
     ) -> list[Row]:
         rows = list[Row]()
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 with contextlib.closing(await self._log_in(primary, settings or self._server.settings)) as session:
                     for statement in statements:
                         rows += await session.ask(statement)
         except TimeoutError:
-            raise QueryFailed(f"no response within {limit_s:g} s") from None
+            raise QueryFailed(f"no response within {timeout_s:g} s") from None
         return rows
 
     async def _log_in(self, primary: Replica, settings: Settings) -> Session:
@@ -130,7 +130,7 @@ class Copies:
         if await self.ask(primary) is None:  # the response says which application_name the standby must use
             raise ResourceFailed(self.refusal or self.silence)
         try:
-            tablespaces = [directory for (directory,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
+            tablespaces = [directory for (directory,) in await self._ask(primary, TABLESPACES, timeout_s=ASK_LIMIT_S)]
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         await self._directories.replaceable(self._server.settings, tablespaces)
@@ -166,7 +166,7 @@ class Copies:
         if found.usable:
             try:
                 # pg_rewind sees a new timeline only after the primary's first checkpoint.
-                await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
+                await self._ask(primary, "CHECKPOINT", timeout_s=COPY_TIMEOUT_MS / 1000)
             except QueryFailed as problem:
                 raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         assert self._logins.accepted is not None
@@ -246,12 +246,12 @@ class Copies:
         while True:
             await asyncio.sleep(PROGRESS_S)
             with contextlib.suppress(QueryFailed):
-                for sent, total in await self._ask(primary, COPY_PROGRESS, limit_s=ASK_LIMIT_S):
+                for sent, total in await self._ask(primary, COPY_PROGRESS, timeout_s=ASK_LIMIT_S):
                     self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {size_text(int(total))}"
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:
         self.progress = detail
         # The programs cannot use the passfile, because that of a sealed replica is empty.
         environment = {"PGPASSWORD": self._logins.accepted.password if self._logins.accepted else ""}
-        step = self._server.run(program, *arguments, environment=environment, limit_ms=COPY_LIMIT_MS)
+        step = self._server.run(program, *arguments, environment=environment, limit_ms=COPY_TIMEOUT_MS)
         return await wait_with_progress(self._context, detail, step)

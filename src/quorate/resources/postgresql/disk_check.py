@@ -17,7 +17,7 @@ from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 INTERVAL_S: Final = 5.0
-NO_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
+NO_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 """Effectively no timeout: a process that is blocked on a disk cannot be killed anyway."""
 WRITE: Final = read_script(__file__, "check-disks")
 _FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
@@ -43,7 +43,7 @@ class DiskCheck:
         with contextlib.suppress(FacilityError, ResourceProblem):
             if self._server.running:
                 directory = self._server.settings.data_folder
-                end = await self._server.run(*shell_command(WRITE, directory), limit_ms=NO_LIMIT_MS)
+                end = await self._server.run(*shell_command(WRITE, directory), limit_ms=NO_TIMEOUT_MS)
                 self._error = next((fault for fault in _FAULTS if fault in end.output), "")
 
     def stop(self) -> None:
@@ -55,9 +55,9 @@ class DiskCheck:
     def fault(self) -> str:
         """Return a description of the disk fault, or ""."""
         settings = self._server.settings
-        limit_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_folder}"
-        if self._write is not None and not self._write.done() and running_time_s() >= self._began_s + limit_s:
-            return f"{disk} hangs: a write has not finished within {limit_s:g} s"
+        timeout_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_folder}"
+        if self._write is not None and not self._write.done() and running_time_s() >= self._began_s + timeout_s:
+            return f"{disk} hangs: a write has not finished within {timeout_s:g} s"
         if self._is_reported and not self._error:
             self._is_reported = False
             self._context.clear_failure()

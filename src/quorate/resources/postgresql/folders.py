@@ -31,7 +31,7 @@ RUN_DIRECTORY: Final = Path("/run/quorate/postgresql")
 """The root-owned parent of one directory per resource, which holds its configuration and socket directory."""
 INCOMPLETE: Final = ".incomplete"
 """The suffix that is appended to the data directory's name to form the marker's name."""
-DISK_LIMIT_S: Final = 30.0
+DISK_TIMEOUT_S: Final = 30.0
 FULL_BYTES: Final = 1 << 20
 """A disk with less free space than this counts as full."""
 
@@ -63,7 +63,7 @@ class Directories:
         """The major version of these data. Empty if there are none."""
         self._found_for: tuple[str, str] | None = None
         self._id = resource_id
-        self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S, is_shared=is_shared)
+        self._disk = DiskWork("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=is_shared)
 
     def for_tasks(self) -> Directories:
         """Return a second instance with its own thread, so that background work never makes a health check fail."""

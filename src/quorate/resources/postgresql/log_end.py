@@ -20,7 +20,7 @@ from quorate.resources.postgresql.session import QueryFailed, QueryRefused
 from quorate.resources.postgresql.statements import RELEASE_REPLAY, newest_file
 from quorate.sdk.replicated_type import ReplicaPosition
 
-LIMIT_S: Final = 1.0
+TIMEOUT_S: Final = 1.0
 """The timeout for determining the end of the WAL."""
 INTERVAL_S: Final = 0.01
 
@@ -47,7 +47,7 @@ class ServerLog:
 
     async def end_of_primary(self) -> ReplicaPosition | None:
         """Wait until the newest WAL record is flushed, and return its end position. Return None on timeout."""
-        newest, deadline_s = 0, asyncio.get_running_loop().time() + LIMIT_S
+        newest, deadline_s = 0, asyncio.get_running_loop().time() + TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state()
             if state is None or state.on_disk is None:
@@ -64,7 +64,7 @@ class ServerLog:
         If it follows a primary, it may have more. Otherwise a failover may be waiting, so conflicting read queries are
         terminated.
         """
-        deadline_s = asyncio.get_running_loop().time() + LIMIT_S
+        deadline_s = asyncio.get_running_loop().time() + TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state(standby=True)
             if state is not None and state.is_standby and await self._is_end(state, follows=follows):

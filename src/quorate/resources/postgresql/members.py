@@ -24,9 +24,9 @@ from quorate.runtime.clock import running_time_s
 from quorate.sdk.replicated_type import MembersDoNotFollow
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context
 
-MEMBERS_LIMIT_S: Final = 60.0
+MEMBERS_TIMEOUT_S: Final = 60.0
 """The timeout for the synchronous standbys to receive a new primary's first change."""
-CONNECT_LIMIT_S: Final = 5.0
+CONNECT_TIMEOUT_S: Final = 5.0
 """How long a new primary waits while too few synchronous standbys are connected."""
 LEAVE_BYTES: Final = 128 << 20
 RETURN_BYTES: Final = 16 << 20
@@ -90,7 +90,7 @@ class Members:
                 return
             if len(await self._server.query(statements.connected(names))) >= copies:
                 connected_s = now()
-            if now() > min(began_s + MEMBERS_LIMIT_S, connected_s + CONNECT_LIMIT_S):
+            if now() > min(began_s + MEMBERS_TIMEOUT_S, connected_s + CONNECT_TIMEOUT_S):
                 raise MembersDoNotFollow(
                     f"too few replicas follow the new primary (it waited for {nodes}); it starts again without them"
                 )

@@ -53,10 +53,10 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceFailed, ResourceProblem
 
-READY_LIMIT_S: Final = 2.0
+READY_TIMEOUT_S: Final = 2.0
 """How long `stand_by` waits for the server and the primary. Slower work continues afterwards."""
-QUICK_LIMIT_S: Final = 2.0
-THOROUGH_LIMIT_S: Final = 3.0
+LOOKS_ALIVE_TIMEOUT_S: Final = 2.0
+IS_ALIVE_TIMEOUT_S: Final = 3.0
 """How long a new connection may wait for the first response, in the looks-alive and is-alive checks.
 
 With seven runnable processes per CPU, a server needed at most 0.3 s."""
@@ -234,7 +234,7 @@ class Postgresql(ReplicatedType):
         """Wait until a rebuilt standby is consistent. That can take long, and the keys may be rotated meanwhile."""
         while True:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(READY_LIMIT_S):
+                async with asyncio.timeout(READY_TIMEOUT_S):
                     return await self._server.wait_until_ready()
             await self._copies.ask(primary)
             await self._setting.write_credentials()
@@ -256,7 +256,7 @@ class Postgresql(ReplicatedType):
             await self.seal()  # only then is this replica's position exact
         self._begin_to_follow(primary)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(READY_LIMIT_S):
+            async with asyncio.timeout(READY_TIMEOUT_S):
                 while not await self._follow():  # noqa: ASYNC110 - other machines decide when it ends
                     await asyncio.sleep(INTERVAL_S)
 
@@ -581,7 +581,9 @@ class Postgresql(ReplicatedType):
     async def looks_alive(self) -> bool:
         """Return True if the server accepts new connections, and its disks work and have free space."""
         accepts = (
-            self._server.running and not self._disk_check.fault() and await self._server.accepts_clients(QUICK_LIMIT_S)
+            self._server.running
+            and not self._disk_check.fault()
+            and await self._server.accepts_clients(LOOKS_ALIVE_TIMEOUT_S)
         )
         return accepts and (await self._directories.look(self._server.settings)).usable and not await self._disk.check()
 
@@ -602,7 +604,7 @@ class Postgresql(ReplicatedType):
     async def _check_server(self) -> None:
         if not (await self._directories.look(self._server.settings)).usable:
             raise ResourceFailed(f"the data in {self._server.settings.data_folder} are missing")
-        if not await self._server.accepts_clients(THOROUGH_LIMIT_S):
+        if not await self._server.accepts_clients(IS_ALIVE_TIMEOUT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
         if fault := await self._server.listening_fault():
             raise ResourceFailed(fault)

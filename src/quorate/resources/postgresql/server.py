@@ -33,12 +33,12 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
-CALL_LIMIT_MS: Final = 20_000
-QUERY_LIMIT_S: Final = 20.0
+CALL_TIMEOUT_MS: Final = 20_000
+QUERY_TIMEOUT_S: Final = 20.0
 START_INTERVAL_S: Final = 0.005
 """The initial interval between attempts to connect to a starting server."""
 LONGEST_INTERVAL_S: Final = 0.5
-KILL_LIMIT_S: Final = 10.0
+KILL_TIMEOUT_S: Final = 10.0
 """How long killed processes may take to exit. After that, they are assumed to be blocked on a disk."""
 FIRST_WITH_SLOT_COPIES: Final = "17"
 
@@ -166,7 +166,7 @@ class Server:
         program = Program(
             arguments=words, environment=variables, user=settings.user, uses_cluster=False, oom_score_adj=OOM_SCORE_ADJ
         )
-        end = await self._call(program, CALL_LIMIT_MS)
+        end = await self._call(program, CALL_TIMEOUT_MS)
         if end.exit_code != 0:
             raise ResourceFailed(f"PostgreSQL was not started: {end.text}")
         assert self._sandbox is not None
@@ -255,24 +255,24 @@ class Server:
         end = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_MESSAGES))
         return end.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
 
-    async def query(self, *statements: str, kind: str = "", limit_s: float = QUERY_LIMIT_S) -> list[Row]:
+    async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
         """Execute statements, and return all their rows. Raise QueryFailed.
 
         The connection stays open until the server exits. There is one for each `kind`, such as `TELLS_TIMELINE`.
         """
         rows = list[Row]()
         try:
-            async with asyncio.timeout(limit_s):
+            async with asyncio.timeout(timeout_s):
                 session = await self.session(kind)
                 for statement in statements:
                     rows += await session.ask(statement)
         except TimeoutError:
-            raise QueryFailed(f"no response within {limit_s:g} s") from None
+            raise QueryFailed(f"no response within {timeout_s:g} s") from None
         return rows
 
-    async def accepts_clients(self, limit_s: float) -> bool:
+    async def accepts_clients(self, timeout_s: float) -> bool:
         """Return True if the postmaster responds to a new connection in time."""
-        return await accepts_clients(self._socket, self.settings.user, limit_s)
+        return await accepts_clients(self._socket, self.settings.user, timeout_s)
 
     @property
     def _socket(self) -> str:
@@ -313,7 +313,7 @@ class Server:
         program: str,
         *arguments: str,
         environment: Mapping[str, str] | None = None,
-        limit_ms: int = CALL_LIMIT_MS,
+        limit_ms: int = CALL_TIMEOUT_MS,
     ) -> CallEnd:
         """Run a PostgreSQL utility, or a program at an absolute path, and wait for it to exit."""
         words = (str(self._programs() / program), *arguments)
@@ -387,19 +387,19 @@ class Server:
     async def _wait_for_killed(self) -> bool:
         """Wait for all killed processes to exit. Return False on timeout."""
         if self._killed is not None and not self._killed.done():
-            await asyncio.wait({self._killed}, timeout=max(0.0, self._killed_s + KILL_LIMIT_S - running_time_s()))
+            await asyncio.wait({self._killed}, timeout=max(0.0, self._killed_s + KILL_TIMEOUT_S - running_time_s()))
         return self._killed is None or self._killed.done()
 
     async def _require_killed(self) -> None:
         if not await self._wait_for_killed():
             raise CannotComeOnlineHere("processes of PostgreSQL cannot exit, because they wait for a disk that hangs")
 
-    async def _call(self, program: Program, limit_ms: int) -> CallEnd:
+    async def _call(self, program: Program, timeout_ms: int) -> CallEnd:
         await self._require_killed()
         try:
             if self._sandbox is None:
                 self._sandbox = await self._context.processes.open_sandbox(self._on_empty, sees_machine=True)
-            return await self._sandbox.call(program, limit_ms=limit_ms)
+            return await self._sandbox.call(program, limit_ms=timeout_ms)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
 
@@ -416,14 +416,14 @@ def ports_of(settings: Settings) -> ServerPorts:
     return ServerPorts((ALL_IPV4, ALL_IPV6) if "*" in hosts else hosts, settings.port)
 
 
-async def accepts_clients(socket_path: str, user: str, limit_s: float) -> bool:
+async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool:
     """Return True if a server run by `user` responds to a new connection in time.
 
     That needs only the postmaster, so a server with a busy disk or busy sessions responds too. The user can replace the
     socket with a symlink, so nothing is sent to another user's process.
     """
     try:
-        async with asyncio.timeout(limit_s):
+        async with asyncio.timeout(timeout_s):
             reader, writer = await asyncio.open_unix_connection(socket_path)
             try:
                 peer = writer.get_extra_info("socket").getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)

@@ -43,7 +43,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-LIMIT_S: Final = 20.0
+TIMEOUT_S: Final = 20.0
 INTERVAL_S: Final = 0.001
 REMOVE_SETTING: Final = read_script(__file__, "remove-setting")
 
@@ -107,7 +107,7 @@ class LoadedSetting:
         await self._write_changes()
         await self._remove_overrides()
         await self._server.query(RELOAD)
-        deadline_s = asyncio.get_running_loop().time() + LIMIT_S
+        deadline_s = asyncio.get_running_loop().time() + TIMEOUT_S
         while (loaded := (await self._server.query(LOADED))[0])[0] != str(self.current.number):
             if asyncio.get_running_loop().time() > deadline_s:
                 raise ResourceFailed("PostgreSQL does not load its configuration; the cluster log has its messages")
@@ -179,7 +179,7 @@ class LoadedSetting:
         """Commit small changes until one of them waits for a synchronous standby."""
         session = await self._server.session()
         try:
-            async with asyncio.timeout(LIMIT_S):
+            async with asyncio.timeout(TIMEOUT_S):
                 await session.ask_until_done(WAIT_FOR_OTHERS)
                 session.warnings.clear()
                 while not any(HELD_BACK in warning for warning in session.warnings):

@@ -21,7 +21,7 @@ from quorate.resources.postgresql.tls import files_of_administrator
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-LIMIT_S: Final = 20.0
+TIMEOUT_S: Final = 20.0
 SCRIPT: Final = read_script(__file__, "try-settings")
 _REPLACED: Final = {
     "listen_addresses": "",
@@ -110,7 +110,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
     async def run(*words: str, **variables: str) -> tuple[bool, str]:
         as_user = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups", *words)
         program = ChildProgram(
-            as_user, limit_s=LIMIT_S, errors="in output", environment=environment | variables, directory="/"
+            as_user, timeout_s=TIMEOUT_S, errors="in output", environment=environment | variables, directory="/"
         )
         end = await program.run()
         return end.status == 0, end.output.decode(errors="replace")

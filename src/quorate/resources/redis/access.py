@@ -22,7 +22,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 RUN_DIRECTORY: Final = Path("/run/quorate/redis")
 """The parent of one directory per resource. Root owns it, so the server's user cannot plant a symlink there."""
-DISK_LIMIT_S: Final = 5.0
+DISK_TIMEOUT_S: Final = 5.0
 
 CLUSTER_USER: Final = "quorate"
 REPLICA_USER: Final = "quorate_replica"
@@ -65,7 +65,7 @@ class KeyFiles:
 
     def __init__(self, resource_id: str) -> None:
         self._directory = RUN_DIRECTORY / resource_id
-        self._disk = DiskWork(f"the disk of {RUN_DIRECTORY}", DISK_LIMIT_S)
+        self._disk = DiskWork(f"the disk of {RUN_DIRECTORY}", DISK_TIMEOUT_S)
         self._may_exist = True
         self.authorities: Final = f"{self._directory}/authorities.pem"
         self.own: Final = f"{self._directory}/replica.pem"

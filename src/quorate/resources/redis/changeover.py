@@ -16,7 +16,7 @@ from quorate.runtime.clock import running_time_s
 
 QUIET_S: Final = 60.0
 """How long a primary waits for release 2 replicas, after its start or after the last one has left."""
-CONNECTION_LIMIT_S: Final = 0.5
+CONNECTION_TIMEOUT_S: Final = 0.5
 
 
 class Changeover:
@@ -57,7 +57,7 @@ class Changeover:
 async def _accepts(address: str, port: int) -> bool:
     """Return True if the port accepts a TCP connection. Nothing is sent."""
     try:
-        async with asyncio.timeout(CONNECTION_LIMIT_S):
+        async with asyncio.timeout(CONNECTION_TIMEOUT_S):
             _, writer = await asyncio.open_connection(address, port)
     except OSError:
         return False

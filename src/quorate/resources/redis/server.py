@@ -21,8 +21,8 @@ from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context, ResourceFailed
 
-LIMIT_MS: Final = 10_000
-STOP_LIMIT_S: Final = 30.0
+CALL_TIMEOUT_MS: Final = 10_000
+STOP_TIMEOUT_S: Final = 30.0
 """The timeout for a graceful stop. Redis itself waits up to 10 s for its replicas to catch up."""
 INTERVAL_S: Final = 0.02
 LONGEST_INTERVAL_S: Final = 0.5
@@ -335,7 +335,7 @@ class Server:
         if not self._runs:
             return True
         self._runs = False
-        ended = within(STOP_LIMIT_S, self._shut_down())
+        ended = within(STOP_TIMEOUT_S, self._shut_down())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -372,7 +372,7 @@ class Server:
         try:
             if self._sandbox is None:
                 self._sandbox = await self._context.processes.open_sandbox(self._on_empty)
-            return await self._sandbox.call(program, limit_ms=LIMIT_MS)
+            return await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
 

@@ -34,8 +34,8 @@ from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
-PROGRAM_LIMIT_S: Final = 60.0
-LONG_LIMIT_S: Final = 3600.0
+PROGRAM_TIMEOUT_S: Final = 60.0
+LONG_TIMEOUT_S: Final = 3600.0
 """The timeout for operations whose duration grows with the size of the disk."""
 HANDLER_SETTING: Final = Path("/sys/module/drbd/parameters/usermode_helper")
 FAILED, NOTE = drbd.FAILED, "note"
@@ -262,7 +262,7 @@ class KernelDevice(Device):
         await asyncio.sleep(seconds)
 
     async def _long(self, *words: str) -> None:
-        await wait_with_progress(self._context, f"waiting for {words[0]}", run(*words, limit_s=LONG_LIMIT_S))
+        await wait_with_progress(self._context, f"waiting for {words[0]}", run(*words, timeout_s=LONG_TIMEOUT_S))
 
 
 OTHER_USER: Final = "is in use; set another minor. To take over an existing device, stop it first"
@@ -297,7 +297,7 @@ async def _in_kernel(work: Callable[[], None]) -> None:
 @cache
 def _work_on(disk: str) -> DiskWork:
     """Return the single I/O worker of a disk. A call that hangs forever would take down the whole resource host."""
-    return DiskWork(disk, PROGRAM_LIMIT_S)
+    return DiskWork(disk, PROGRAM_TIMEOUT_S)
 
 
 async def _on_disk(work: Callable[[str], T], disk: str) -> T:
@@ -324,11 +324,11 @@ def _read_end(disk: str, flags: int = 0) -> Content:
         os.close(opened)
 
 
-async def run(*words: str, limit_s: float = PROGRAM_LIMIT_S) -> str:
+async def run(*words: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
     """Run a system program, and return its output. Raises ResourceProblem."""
     program, path = Path(words[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
-        ended = await ChildProgram(words, limit_s=limit_s, environment=path, must_die=True).run()
+        ended = await ChildProgram(words, timeout_s=timeout_s, environment=path, must_die=True).run()
     except FileNotFoundError:
         package = {"mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs", "modprobe": "kmod"}.get(program, "drbd-utils")
         raise CannotComeOnlineHere(f"the program {program} is missing: {install_step(package)}") from None

@@ -32,7 +32,7 @@ from quorate.sdk.resource_type import (
     ResourceType,
 )
 
-CALL_LIMIT_MS: Final = 60_000
+CALL_TIMEOUT_MS: Final = 60_000
 PROGRAM_MISSING: Final = 127
 
 QUIET_LAYOUTS: Final = frozenset({"linear", "striped"})
@@ -266,4 +266,4 @@ class LvmVolumeGroup(ResourceType):
         program = Program(
             arguments=shell_command(LVM if with_errors else QUIET_LVM, *words), user="", uses_cluster=False
         )
-        return await call_alone(self.context, program, CALL_LIMIT_MS)
+        return await call_alone(self.context, program, CALL_TIMEOUT_MS)

@@ -42,8 +42,8 @@ RUN_DIRECTORY: Final = Path("/run/quorate/shares")
 
 Only root can enter it, because a user who can read one of Samba's files can lock it, and so block the server."""
 CONFIGURATION: Final = "server.conf"
-DISK_LIMIT_S: Final = 30.0
-START_LIMIT_MS: Final = 60_000
+DISK_TIMEOUT_S: Final = 30.0
+START_TIMEOUT_MS: Final = 60_000
 STOP_GRACE_MS: Final = 5_000
 ANSWER_LIMIT_S: Final = 5.0
 PROGRAM_MISSING: Final = 127
@@ -122,7 +122,7 @@ class FileShare(SandboxedService):
         await self._open_sandbox()
         assert self._sandbox is not None
         try:
-            end = await self._sandbox.call(program, limit_ms=START_LIMIT_MS)
+            end = await self._sandbox.call(program, limit_ms=START_TIMEOUT_MS)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
         if end.exit_code == PROGRAM_MISSING:
@@ -226,7 +226,7 @@ class FileShare(SandboxedService):
         """Create the server's state directory on the disk, and write its configuration. Return that file's path."""
         directory = str(self.context.properties["folder"])
         try:
-            return await DiskWork(f"the disk of {directory}", DISK_LIMIT_S).run(
+            return await DiskWork(f"the disk of {directory}", DISK_TIMEOUT_S).run(
                 lambda: self._write_beside(Path(directory))
             )
         except (OSError, DiskNotResponding) as problem:

@@ -63,7 +63,7 @@ class DelayedIsAlive(PeerSessions):
 
     @staticmethod
     @override
-    def _is_fresh(envelope: Envelope, now: float, limit_s: float) -> bool:
+    def _is_fresh(envelope: Envelope, now: float, suspicion_s: float) -> bool:
         return True
 
 
@@ -83,11 +83,11 @@ class ComparesClocks(PeerSessions):
         sent_at: float,
         network: str,
         now: float,
-        limit_s: float,
+        suspicion_s: float,
     ) -> Receipt:
         first = self._differences.setdefault(envelope.session, now - sent_at)
-        receipt = super().heartbeat(envelope, node, sender_identity, sent_at, network, now, limit_s)
-        return receipt if abs(now - sent_at - first) <= limit_s else Receipt(proves_peer_alive=False, answer=False)
+        receipt = super().heartbeat(envelope, node, sender_identity, sent_at, network, now, suspicion_s)
+        return receipt if abs(now - sent_at - first) <= suspicion_s else Receipt(proves_peer_alive=False, answer=False)
 
 
 class FirstContactReplaces(PeerSessions):
@@ -106,7 +106,7 @@ class FirstContactReplaces(PeerSessions):
         sent_at: float,
         network: str,
         now: float,
-        limit_s: float,
+        suspicion_s: float,
     ) -> Receipt:
         if envelope.session in self._replaced:
             return Receipt(proves_peer_alive=False, answer=False)
@@ -115,7 +115,7 @@ class FirstContactReplaces(PeerSessions):
         if first:
             envelope = envelope._replace(to_session=self.own, echo_sent_at=now)
         receipt = super().heartbeat(
-            envelope, node, SenderIdentity(sender_identity.incarnation, ""), sent_at, network, now, limit_s
+            envelope, node, SenderIdentity(sender_identity.incarnation, ""), sent_at, network, now, suspicion_s
         )
         if self.current(node) != current:
             self._replaced.add(current)

@@ -122,7 +122,7 @@ class RecoveryChecker:
 
     def _membership_s(self) -> float:
         options = self._site.options
-        return options.recovery_limit_s + LONGEST_PAUSE_S + (options.watchdog_s and options.watchdog_s + RESET_S)
+        return options.recovery_timeout_s + LONGEST_PAUSE_S + (options.watchdog_s and options.watchdog_s + RESET_S)
 
     def _bound_s(self, view: ClusterView, down: list[str]) -> float:
         nodes = self._site.nodes.values()

@@ -20,13 +20,13 @@ def _lose_power(world: World, victim: int) -> None:
     """Switch a node off until the end of the story, and check that its groups run on other nodes in time."""
     world.troubles.affect([victim], world.options.end_s)
     world.nodes[victim].power_off()
-    limit_s = world.options.timings.takeover_bound_s + 2 * world.options.timings.declaration_wait_s + 1.0
+    timeout_s = world.options.timings.takeover_bound_s + 2 * world.options.timings.declaration_wait_s + 1.0
 
     def look() -> None:
         offline = world.offline_groups()
-        assert not offline, f"{limit_s:.1f} s after node {victim} lost power these groups are offline: {offline}"
+        assert not offline, f"{timeout_s:.1f} s after node {victim} lost power these groups are offline: {offline}"
 
-    world.at(world.now + limit_s, look)
+    world.at(world.now + timeout_s, look)
 
 
 def _all_hear_each_other(world: World) -> None:

@@ -53,11 +53,11 @@ def holder_dies(world: World) -> None:
         world.troubles.affect(list(world.nodes))
         victim.power_off()
         timings = world.options.timings
-        limit_s = timings.takeover_bound_s + EXTRA_S
+        timeout_s = timings.takeover_bound_s + EXTRA_S
         if world.options.storage == "claim":  # the survivor's lease ends while it watches the claim
-            limit_s += timings.declaration_wait_s + timings.suspicion_s
+            timeout_s += timings.declaration_wait_s + timings.suspicion_s
         world.at(
-            world.now + limit_s,
+            world.now + timeout_s,
             lambda: _online(world, "the holder of the storage lost power"),
         )
         world.at(world.now + 6.0, victim.power_on)
@@ -74,10 +74,10 @@ def older_data_starts_first(world: World) -> None:
         older.power_off()
         world.at(world.now + 4.0, world.nodes[1].power_off)
         world.at(world.now + 5.0, older.power_on)
-        limit_s = world.options.service_start_s * 2 + recovery_bound_s(world.options.timings) + EXTRA_S
-        limit_s += ALONE_LEASE_S - world.options.timings.lease_s  # node 1 was alone, with a longer lease
-        world.at(world.now + 5.0 + limit_s, lambda: _online(world, "the node with older data is alone"))
-        world.at(world.now + 5.0 + limit_s, world.nodes[1].power_on)
+        timeout_s = world.options.service_start_s * 2 + recovery_bound_s(world.options.timings) + EXTRA_S
+        timeout_s += ALONE_LEASE_S - world.options.timings.lease_s  # node 1 was alone, with a longer lease
+        world.at(world.now + 5.0 + timeout_s, lambda: _online(world, "the node with older data is alone"))
+        world.at(world.now + 5.0 + timeout_s, world.nodes[1].power_on)
 
     world.at(8.0, first)
 
@@ -128,8 +128,8 @@ def sentinel_is_paused(world: World) -> None:
         leads = next(iter(world.checker.acting))
         world.troubles.affect(list(world.nodes), 8.0)
         world.nodes[leads].pause("sentinel", 8.0)
-        limit_s = world.options.timings.takeover_bound_s + EXTRA_S
-        world.at(world.now + limit_s, lambda: _online(world, "the sentinel of the coordinator is paused"))
+        timeout_s = world.options.timings.takeover_bound_s + EXTRA_S
+        world.at(world.now + timeout_s, lambda: _online(world, "the sentinel of the coordinator is paused"))
 
     world.at(8.0, begin)
 
@@ -178,8 +178,8 @@ def witness_owner_dies(world: World) -> None:
         victim = world.nodes[next(iter(world.checker.acting))]
         world.troubles.affect(list(world.nodes))
         victim.power_off()
-        limit_s = world.options.timings.takeover_bound_s + EXTRA_S
-        world.at(world.now + limit_s, lambda: _online(world, "a node lost power"))
+        timeout_s = world.options.timings.takeover_bound_s + EXTRA_S
+        world.at(world.now + timeout_s, lambda: _online(world, "a node lost power"))
         world.at(world.now + 6.0, victim.power_on)
 
     world.at(8.0, begin)
@@ -206,8 +206,8 @@ def witness_split(world: World) -> None:
         world.troubles.affect(list(world.nodes))
         for network in world.options.networks:
             cut(world, 1, 2, network)
-        limit_s = world.options.timings.takeover_bound_s + EXTRA_S
-        world.at(world.now + limit_s, lambda: _online(world, "the network is split"))
+        timeout_s = world.options.timings.takeover_bound_s + EXTRA_S
+        world.at(world.now + timeout_s, lambda: _online(world, "the network is split"))
         world.at(world.now + 6.0, world.media.heal)
 
     world.at(8.0, begin)

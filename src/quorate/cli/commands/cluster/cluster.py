@@ -221,7 +221,7 @@ def upgrade(
         refuse_options("with --no-restart", "reboot", "in_place")
     if in_place:
         refuse_options("with --in-place", "reboot")
-    session.patience_s = SERVICE_RESTART_S  # the service that answers may be the one that is replaced
+    session.retry_for_s = SERVICE_RESTART_S  # the service that answers may be the one that is replaced
     steps = RollingUpgrade(
         session,
         command,

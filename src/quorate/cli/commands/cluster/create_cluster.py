@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from quorate.core.validation.proposal import Proposal
     from quorate.node.setup.create import SetupOptions
 
-STEP_LIMIT_S: Final = 300.0
+STEP_TIMEOUT_S: Final = 300.0
 """The longest time for one command on a machine. A join can wait for an eviction."""
 
 port_option = click.option(
@@ -175,7 +175,7 @@ def _on_machines(
     def run(machine: str, words: Sequence[str], given: bytes) -> Ended:
         try:
             command, environment = ssh.on(logins[machine], words), callers_environment()
-            return ChildProgram(command, limit_s=STEP_LIMIT_S, input=given, environment=environment).run_blocking()
+            return ChildProgram(command, timeout_s=STEP_TIMEOUT_S, input=given, environment=environment).run_blocking()
         except OSError as problem:
             return Ended(None, b"", b"", str(problem))
 

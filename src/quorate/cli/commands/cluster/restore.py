@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from quorate.model.backup.archive import Backup
     from quorate.model.backup.restore import RestoreAnswer
 
-ANSWER_LIMIT_S = 600.0
+ANSWER_TIMEOUT_S = 600.0
 """The longest wait for the answer, in seconds. The restore takes groups offline one after the other."""
 
 
@@ -90,7 +90,7 @@ def restore(
     )
     query = {"reason": reason} if reason else {}
     answer = session.cluster.ask(
-        RestoreAnswer, "POST", "cluster", "restore", body=request, query=query, answer_limit_s=ANSWER_LIMIT_S
+        RestoreAnswer, "POST", "cluster", "restore", body=request, query=query, answer_limit_s=ANSWER_TIMEOUT_S
     )
     _print(session, answer)
 

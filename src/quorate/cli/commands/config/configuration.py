@@ -29,7 +29,7 @@ from quorate.model.shown_text import counted
 if TYPE_CHECKING:
     from quorate.model.history import ObjectChange
 
-ANSWER_LIMIT_S = 120.0
+ANSWER_TIMEOUT_S = 120.0
 """The longest wait for the answer, in seconds. Agents check the properties of new resources, one after the other."""
 
 
@@ -160,7 +160,7 @@ def diff(session: Session, file: str) -> None:
 
     request = ConfigurationRequest(text=read_text(file))
     found = session.cluster.ask(
-        ConfigurationDifference, "POST", "configuration", "compare", body=request, answer_limit_s=ANSWER_LIMIT_S
+        ConfigurationDifference, "POST", "configuration", "compare", body=request, answer_limit_s=ANSWER_TIMEOUT_S
     )
     if session.as_json:
         session.print_json(found)

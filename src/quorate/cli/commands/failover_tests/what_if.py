@@ -27,7 +27,7 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
       quorate what-if --node-loss node1 node2
       quorate what-if --site-loss berlin
     """
-    from quorate.client.connection import FORECAST_LIMIT_S
+    from quorate.client.connection import FORECAST_TIMEOUT_S
     from quorate.schema.previews import Forecast
 
     loss = chosen_flag(**losses).replace("_", "-")
@@ -36,12 +36,12 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
     refuse_options("without --node-loss, --site-loss or --domain-loss", "names")
     if loss:
         return show_loss(session, loss)
-    session.show(session.cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_LIMIT_S))
+    session.show(session.cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_TIMEOUT_S))
 
 
 def show_loss(session: Session, *path: str) -> None:
     """Print what would happen after a failure. `path` is the route after `/v1/what-if`."""
-    from quorate.client.connection import FORECAST_LIMIT_S
+    from quorate.client.connection import FORECAST_TIMEOUT_S
     from quorate.schema.previews import Preview
 
-    session.show(session.cluster.fetch(Preview, "what-if", *path, answer_limit_s=FORECAST_LIMIT_S))
+    session.show(session.cluster.fetch(Preview, "what-if", *path, answer_limit_s=FORECAST_TIMEOUT_S))

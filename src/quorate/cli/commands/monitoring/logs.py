@@ -53,7 +53,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
     if runs:
         refuse_options("with --runs", "follow", "limit")
         return session.show(session.fetch(JobRunList, "resources", name, "runs"))
-    session.patience_s = SERVICE_RESTART_S if follow else 0.0
+    session.retry_for_s = SERVICE_RESTART_S if follow else 0.0
     cursors = {name: ""}
     try:
         found = _read(session, cursors, limit)

@@ -166,7 +166,7 @@ def upgrade(session: Session, name: str | None) -> None:
     Example:
       quorate node upgrade node2 --wait
     """
-    session.patience_s = SERVICE_RESTART_S  # the service that answers may be the one that is replaced
+    session.retry_for_s = SERVICE_RESTART_S  # the service that answers may be the one that is replaced
     changed = session.change("POST", "nodes", name or _this_node(), "upgrade")
     session.finish(changed, "upgraded", "is being upgraded; its groups run on")
 

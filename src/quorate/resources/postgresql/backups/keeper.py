@@ -21,7 +21,7 @@ from quorate.resources.postgresql.backups.archive import (
 from quorate.resources.postgresql.backups.catalog import Backup, Catalog, begin_of
 from quorate.resources.postgresql.backups.other_data import Origin, OtherData
 from quorate.resources.postgresql.backups.record import BackupRecord, RecordChanges, StoredRecord
-from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, Repository
+from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, Repository
 from quorate.resources.postgresql.backups.writer import (
     TAKE,
     WRITER_FILE,
@@ -106,7 +106,7 @@ class Keeper:
             self._require_writer()
             kind = (asked or "incr") if self.backups and self.backups[-1] == catalog.backups[-1] else "full"
             await self._repository.run(
-                "--repo=1", f"--type={kind}", "--no-expire-auto", "backup", limit_ms=LONG_LIMIT_MS
+                "--repo=1", f"--type={kind}", "--no-expire-auto", "backup", limit_ms=LONG_TIMEOUT_MS
             )
             catalog = await self.look(finds_gaps=True)
             self._require_writer()
@@ -117,7 +117,7 @@ class Keeper:
                 await self._note(loss="")
             # After a restore, the oldest backup may still be needed for a second attempt.
             if asked and self._repository.options.get("expire-auto") != "n" and not self.backups[-1].has_damaged_pages:
-                await self._repository.run("--repo=1", "expire", limit_ms=LONG_LIMIT_MS)
+                await self._repository.run("--repo=1", "expire", limit_ms=LONG_TIMEOUT_MS)
                 return await self._repository.catalog()
             return catalog
 

@@ -12,7 +12,7 @@ from quorate.files.mounts import mount_of
 from quorate.files.paths import fsync_directory, locate_file, read_start
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import FoundData
-from quorate.resources.postgresql.folders import DISK_LIMIT_S, INCOMPLETE, Directories, data_version
+from quorate.resources.postgresql.folders import DISK_TIMEOUT_S, INCOMPLETE, Directories, data_version
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.programs import NoPrograms, find_programs
 from quorate.resources.postgresql.server import STANDBY_MARK, Server
@@ -43,7 +43,7 @@ class OtherData:
 
     def __init__(self, directories: Directories, server: Server) -> None:
         self._directories, self._server = directories, server
-        self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S, is_shared=True)
+        self._disk = DiskWork("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=True)
 
     async def on_disk(self, work: Callable[[], T]) -> T:
         """Run blocking disk I/O in a thread, and return its result."""

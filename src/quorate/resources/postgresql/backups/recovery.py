@@ -15,7 +15,7 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import RestoreTarget
 from quorate.resources.postgresql.backups.catalog import Backup, History, begin_of, file_of
-from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, SESSION_OPTIONS, Repository
+from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, SESSION_OPTIONS, Repository
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import log_place
 from quorate.resources.postgresql.server import STANDBY_MARK
@@ -79,7 +79,7 @@ class Recovery:
         words = [f"--set={self._backup.shown.name}", f"--pg1-path={settings.data_folder}", "--type=none", "--no-delta"]
         words += [f"--tablespace-map={number}={directory}" for number, directory in tablespaces.items()]
         words += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
-        await self._repository.run("--repo=1", *words, "restore", limit_ms=LONG_LIMIT_MS)
+        await self._repository.run("--repo=1", *words, "restore", limit_ms=LONG_TIMEOUT_MS)
 
     async def apply_log(self, target: RestoreTarget, history: History, must_reach: int = 0) -> Recovered:
         """Replay the archive along `history` up to the target.
@@ -120,7 +120,7 @@ class Recovery:
     async def read_all(self) -> None:
         """Start the restored database without network or archiving, and read all tables. It is unusable afterwards."""
         words = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
-        end = await self._repository.shell(READ_ALL, *words, limit_ms=LONG_LIMIT_MS, has_network=False)
+        end = await self._repository.shell(READ_ALL, *words, timeout_ms=LONG_TIMEOUT_MS, has_network=False)
         if end.exit_code != 0:
             raise ResourceFailed(f"the restored database cannot be read: {end.text}")
 
@@ -146,7 +146,7 @@ class Recovery:
         }
         words = (*self._options(values), f"--recovery_target_{stop}")
         server = str(self._programs / "postgres")
-        end = await self._repository.shell(RECOVER, server, settings.data_folder, *words, limit_ms=LONG_LIMIT_MS)
+        end = await self._repository.shell(RECOVER, server, settings.data_folder, *words, timeout_ms=LONG_TIMEOUT_MS)
         return end.output
 
     async def _end(self) -> tuple[int, int, int]:

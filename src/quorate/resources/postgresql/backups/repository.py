@@ -25,8 +25,8 @@ from quorate.runtime.shell_scripts import ShellScript, read_script, shell_comman
 from quorate.sdk.facilities import CallEnd, FacilityError, Program
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-SHORT_LIMIT_MS: Final = 600_000
-LONG_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
+SHORT_TIMEOUT_MS: Final = 600_000
+LONG_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 MOST_BYTES: Final = 32 << 20
 CONFIGURATION: Final = "pgbackrest.conf"
 ARCHIVER_CONFIGURATION: Final = "pgbackrest-archive.conf"
@@ -152,9 +152,9 @@ class Repository:
             ARCHIVE_SCRIPT: ARCHIVE,
         }
 
-    async def run(self, *words: str, limit_ms: int = SHORT_LIMIT_MS) -> str:
+    async def run(self, *words: str, limit_ms: int = SHORT_TIMEOUT_MS) -> str:
         """Run a pgBackRest command, and return its output."""
-        end = await self.shell(PACKED, self.starter, *words, limit_ms=limit_ms)
+        end = await self.shell(PACKED, self.starter, *words, timeout_ms=limit_ms)
         if end.exit_code != 0:
             before, mark, error = end.text.partition("ERROR: ")
             is_missing = not mark and "pgbackrest" in before and "No such file" in before
@@ -165,7 +165,7 @@ class Repository:
             raise ResourceFailed("the response of pgBackRest is too long") from problem
 
     async def shell(
-        self, script: ShellScript, *arguments: str, limit_ms: int = SHORT_LIMIT_MS, has_network: bool = True
+        self, script: ShellScript, *arguments: str, timeout_ms: int = SHORT_TIMEOUT_MS, has_network: bool = True
     ) -> CallEnd:
         """Run a shell script as the server's user."""
         words = shell_command(script, *arguments)
@@ -179,7 +179,7 @@ class Repository:
         try:
             sandbox = await self._context.processes.open_sandbox(lambda: None)
             try:
-                return await sandbox.call(program, limit_ms=limit_ms)
+                return await sandbox.call(program, limit_ms=timeout_ms)
             finally:
                 await sandbox.kill()
         except FacilityError as problem:

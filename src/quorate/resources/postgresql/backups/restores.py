@@ -26,7 +26,7 @@ from quorate.resources.postgresql.backups.other_data import (
 )
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.recovery import Recovery
-from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, Repository
+from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, Repository
 from quorate.resources.postgresql.backups.room import require_reserve, require_room
 from quorate.resources.postgresql.copies import EMPTY
 from quorate.resources.postgresql.folders import INCOMPLETE, Directories
@@ -181,7 +181,7 @@ class Restores:
                 for directory in await self._directories.begin_copy(there)
                 if directory.endswith(RESTORED + job)
             ]
-            await self._repository.shell(EMPTY, *directories, limit_ms=LONG_LIMIT_MS)
+            await self._repository.shell(EMPTY, *directories, timeout_ms=LONG_TIMEOUT_MS)
             await self._other.on_disk(partial(_remove_empty, directories))
             await self._directories.end_copy(there)
 
