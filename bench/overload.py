@@ -42,8 +42,8 @@ from quorate.wire.lease_page import LeaseReader
 
 LAB = "overload"
 SIZES = ("1", "2", "3", "4", "5")
-LOOPS_MOST = 64
-SECONDS_MOST = 600.0
+MAX_LOOPS = 64
+MAX_SECONDS = 600.0
 ROOM_S = 90.0
 """The longest additional time of the loops in seconds: for the loss of power, and if this benchmark cannot end them."""
 LOOK_S = 0.005
@@ -144,18 +144,18 @@ def main() -> None:
         "--seconds",
         type=float,
         default=sized(60.0, 1.0),
-        help=f"duration of the load in seconds, at most {SECONDS_MOST:.0f}",
+        help=f"duration of the load in seconds, at most {MAX_SECONDS:.0f}",
     )
-    parser.add_argument("--loops", type=int, default=sized(18, 1), help=f"number of busy loops, at most {LOOPS_MOST}")
+    parser.add_argument("--loops", type=int, default=sized(18, 1), help=f"number of busy loops, at most {MAX_LOOPS}")
     options = parser.parse_args()
     sizes = options.nodes.split(",")
     problems = []
     if not all(size in SIZES for size in sizes):
         problems.append(f"--nodes {options.nodes}: give sizes of {SIZES[0]} to {SIZES[-1]} nodes, such as 3,1")
-    if not 0 <= options.loops <= LOOPS_MOST:
-        problems.append(f"--loops {options.loops}: give 0 to {LOOPS_MOST} busy loops")
-    if not 0 < options.seconds <= SECONDS_MOST:
-        problems.append(f"--seconds {options.seconds:g}: give more than 0 and at most {SECONDS_MOST:.0f} seconds")
+    if not 0 <= options.loops <= MAX_LOOPS:
+        problems.append(f"--loops {options.loops}: give 0 to {MAX_LOOPS} busy loops")
+    if not 0 < options.seconds <= MAX_SECONDS:
+        problems.append(f"--seconds {options.seconds:g}: give more than 0 and at most {MAX_SECONDS:.0f} seconds")
     if problems:
         parser.error("; ".join(problems))
     prefer_own_programs()

@@ -102,9 +102,9 @@ def _with_licence(directory: Path, record: dict[str, Any]) -> Component:
 def add_etcd(directory: Path, program: Path, *, is_local: bool) -> Component:
     """Add an etcd. End this program if nodes would refuse it, or could never go on to the next series."""
     version = parse_version(run(program, "--version"))
-    least = LAST_STEPS[3, 5]
-    if why := check_version(version) or (not is_local and numbers(version) < least and f"{version} is too old"):
-        sys.exit(f"{program} cannot be used: {why}; the package needs etcd {dotted(least)} or later")
+    minimum = LAST_STEPS[3, 5]
+    if why := check_version(version) or (not is_local and numbers(version) < minimum and f"{version} is too old"):
+        sys.exit(f"{program} cannot be used: {why}; the package needs etcd {dotted(minimum)} or later")
     shutil.copy(program, directory / "bin/etcd")
     digest = hashlib.sha256(program.read_bytes()).hexdigest()
     return component("etcd", version, f"pkg:golang/go.etcd.io/etcd/v3@v{version}", "Apache-2.0", digest)

@@ -192,9 +192,9 @@ async def test_viewer_who_has_used_up_the_share_of_the_event_loop_waits_and_othe
 
 
 @pytest.mark.parametrize(
-    ("role", "only_reads", "most"), [(Role.VIEWER, False, 4), (Role.OPERATOR, True, 4), (Role.OPERATOR, False, 10)]
+    ("role", "only_reads", "maximum"), [(Role.VIEWER, False, 4), (Role.OPERATOR, True, 4), (Role.OPERATOR, False, 10)]
 )
-async def test_node_works_on_few_queries_of_a_caller_at_a_time(role: Role, only_reads: bool, most: int) -> None:
+async def test_node_works_on_few_queries_of_a_caller_at_a_time(role: Role, only_reads: bool, maximum: int) -> None:
     release, started = asyncio.Event(), list[int]()
 
     async def work() -> None:
@@ -207,7 +207,7 @@ async def test_node_works_on_few_queries_of_a_caller_at_a_time(role: Role, only_
                 requests.create_task(share.run(work, only_reads=only_reads))
             for _ in range(100):
                 await asyncio.sleep(0)
-            assert len(started) == most
+            assert len(started) == maximum
             release.set()
     assert len(started) == 10
 

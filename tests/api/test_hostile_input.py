@@ -42,7 +42,7 @@ pytestmark = [pytest.mark.no_cover, pytest.mark.timeout(900)]  # an administrato
 __all__ = ["browser"]
 LONGEST_STEP_S = 0.4
 """The sentinel kills a service that makes no progress for about a second."""
-MOST_VALUES = MAX_BODY_VALUES - 20
+MAX_VALUES = MAX_BODY_VALUES - 20
 NAMES = [f"{'ab' * 29}{number:03}" for number in range(100)]
 MISSPELT = ["ba" + name[2:] for name in NAMES]
 
@@ -93,7 +93,7 @@ def usual(kind: msgspec.inspect.Type, field: str = "") -> Any:
 
 def hostile(kind: msgspec.inspect.Type, texts: Iterator[str], size: int) -> Iterator[Any]:
     """Yield values of this type. In each, one place is as large as `size` allows."""
-    names = (f"{MISSPELT[0][:50]}{number}" for number in range(min(size // 64, MOST_VALUES)))
+    names = (f"{MISSPELT[0][:50]}{number}" for number in range(min(size // 64, MAX_VALUES)))
     match kind:
         case msgspec.inspect.StructType():
             for field in kind.fields:
@@ -106,7 +106,7 @@ def hostile(kind: msgspec.inspect.Type, texts: Iterator[str], size: int) -> Iter
             item = usual(kind.item_type)
             text = json.dumps(item)
             yield [item] * (size // (len(text) + 1))
-            yield [item] * (MOST_VALUES // (1 + text.count(":")))
+            yield [item] * (MAX_VALUES // (1 + text.count(":")))
             if isinstance(item, str):
                 yield list(names)
         case msgspec.inspect.DictType():

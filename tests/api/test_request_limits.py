@@ -34,7 +34,7 @@ class Target(NamedTuple):
 
     socket: Path
     line: str
-    most_bytes: int
+    max_bytes: int
     refuses: bool
 
     @contextlib.asynccontextmanager
@@ -87,7 +87,7 @@ async def test_every_route_counts_the_bytes_of_a_body_whatever_its_headers_say(t
     for number, target in enumerate(targets):
         lie = "Content-Length: 1\r\n" if number % 5 else ""
         async with target.begin(f"{lie}Transfer-Encoding: chunked\r\n\r\n") as (reader, writer):
-            writer.write(b"ffffffff\r\n" + bytes(target.most_bytes + 1))  # and the body goes on
+            writer.write(b"ffffffff\r\n" + bytes(target.max_bytes + 1))  # and the body goes on
             status = (await reader.readline()).split()[1]
             assert status == b"413" or not target.refuses, target.line
 

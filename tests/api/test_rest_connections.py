@@ -124,11 +124,11 @@ async def test_server_accepts_only_a_few_of_many_waiting_connections_at_once(res
     try:
         for each in waiting:
             each.connect(("127.0.0.1", rest.port))
-        before = most = open_files()
+        before = maximum = open_files()
         for _ in range(200):
             await asyncio.sleep(0)
-            most = max(most, open_files())
-        assert 0 < most - before <= 60
+            maximum = max(maximum, open_files())
+        assert 0 < maximum - before <= 60
     finally:
         for each in waiting:
             each.close()

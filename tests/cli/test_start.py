@@ -148,7 +148,7 @@ SLOW = (
     *("asyncio", "concurrent", "email", "hashlib", "http", "importlib.metadata", "logging", "ssl", "subprocess"),
     *("quorate.api", "quorate.control", "quorate.node.service", "quorate.resources", "quorate.sdk"),
 )
-MOST_OWN_MODULES = 128
+MAX_OWN_MODULES = 128
 
 
 @pytest.mark.slow
@@ -162,4 +162,4 @@ def test_everyday_command_loads_only_what_it_needs(line: CommandLine, words: str
     assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names <= LIBRARIES
     assert loaded.isdisjoint(SLOW), loaded.intersection(SLOW)
     assert " set " in words or "quorate.model.common_properties" not in loaded
-    assert sum(name.startswith("quorate.") for name in loaded) <= MOST_OWN_MODULES
+    assert sum(name.startswith("quorate.") for name in loaded) <= MAX_OWN_MODULES

@@ -128,11 +128,11 @@ async def test_only_the_end_of_a_very_long_output_is_kept(tmp_path: Path) -> Non
     tracemalloc.start()
     try:
         answer = await call(world, "off", how="flood")
-        _, most_bytes = tracemalloc.get_traced_memory()
+        _, max_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
     assert answer.words == "…the end", "the line that the limit divides is dropped"
-    assert most_bytes < 8 << 20, "it prints 32 MiB"
+    assert max_bytes < 8 << 20, "it prints 32 MiB"
 
 
 async def test_password_at_the_cut_of_a_long_output_is_removed_completely(tmp_path: Path) -> None:

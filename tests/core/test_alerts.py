@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import count, pairwise
 
-from quorate.core.alerts import GONE_S, HOLD_S, MOST_TRIES, START_HOLD_S, AlertWatch, due_messages, with_result
+from quorate.core.alerts import GONE_S, HOLD_S, MAX_TRIES, START_HOLD_S, AlertWatch, due_messages, with_result
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import Alert, AlertReceiver
@@ -162,7 +162,7 @@ def test_message_that_fails_is_sent_again_with_growing_pauses_until_it_is_given_
             times.append(now_s)
     assert times[:4] == [10, 20, 40, 80]
     assert max(later - previous for previous, later in pairwise(times)) == 600
-    assert len(times) == MOST_TRIES
+    assert len(times) == MAX_TRIES
 
 
 def test_alert_that_ended_before_anybody_was_told_needs_one_message() -> None:

@@ -26,7 +26,7 @@ from quorate.node.service.decisions.outputs import HostCommand
 
 START_WALL_S = 1_800_000_000.0
 """08:00 in UTC."""
-STEPS_MOST = 500
+MAX_STEPS = 500
 
 
 class SmallCluster:
@@ -135,7 +135,7 @@ class SmallCluster:
 
     def settle(self) -> Iterator[Assignment]:
         """Let every node do what is due until nothing is left. Yield every assignment."""
-        for _ in range(STEPS_MOST):
+        for _ in range(MAX_STEPS):
             before = self._revision
             if self._coordinator is not None:
                 request, decided, _ = self._coordinator.assign(set(self.view.groups))

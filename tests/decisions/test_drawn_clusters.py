@@ -62,9 +62,9 @@ class Checked(GroupStage):
             for other in incompatible_groups(placement_state, spec):
                 assert where.get(other) != node, f"{group} and {other} on n{node}"
         for node, known in view.nodes.items():
-            for name, most in known.record.capacity.items():
+            for name, maximum in known.record.capacity.items():
                 taken = sum(view.groups[g].record.demand.get(name, 0) for g, at in where.items() if at == node)
-                assert taken <= most, f"{taken} of {most} {name} on n{node}"
+                assert taken <= maximum, f"{taken} of {maximum} {name} on n{node}"
         for made in self.made:
             assert made.reasons, f"{made.group} was given away without a reason: {made.cause}"
         self.made.clear()

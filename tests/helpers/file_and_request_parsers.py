@@ -71,7 +71,7 @@ class Parser:
     read: Callable[[bytes], object]
     samples: tuple[bytes, ...]
     refusals: tuple[type[Exception], ...] = ()
-    most_bytes: int = 1 << 16
+    max_bytes: int = 1 << 16
     """The longest input that reaches the parser."""
     effort: int = 1
     """How many times longer than others the parser takes. It gets fewer inputs accordingly."""
@@ -234,7 +234,7 @@ PARSERS: Final = {
     "output of a fence agent": Parser(
         lambda data: end_of_output(data, {"login": "admin", "passwd": "very secret", "plug": "7"}),
         (b"Unable to connect: admin:very secret\n", b"Authorization: Basic YWRtaW46dmVyeSBzZWNyZXQ=\n"),
-        most_bytes=MAX_OUTPUT_BYTES,
+        max_bytes=MAX_OUTPUT_BYTES,
     ),
     "encrypted value of a backup": Parser(
         lambda data: restore_password(decode(data, Secret)),
@@ -250,13 +250,13 @@ PARSERS: Final = {
         lambda data: sealing.read_keyring_text(data.decode(errors="replace")).check(),
         (b"pass phrase " + b"0f" * sealing.KEY_BYTES + b"\n",),
         (CannotOpen,),
-        most_bytes=1 << 20,
+        max_bytes=1 << 20,
     ),
     "former values": Parser(
         lambda data: unpack(decode(data, PastValues), "it"),
         (encode(pack(EDITS)), encode(PastValues(packed=zlib.compress(encode(EDITS))))),
         (Damaged,),
-        most_bytes=MAX_VALUES_BYTES,
+        max_bytes=MAX_VALUES_BYTES,
     ),
     "compressed former values": Parser(
         lambda data: unpack(PastValues(packed=zlib.compress(data, 1)), "it"), (encode(EDITS),), (Damaged,), 1 << 20
@@ -269,7 +269,7 @@ PARSERS: Final = {
             encode_message(WatchResponse(events=(Event(StoredKey(b"q/b", mod_revision=7), "DELETE"),))),
         ),
         (EtcdError, Compacted, ValueError),
-        most_bytes=1 << 20,
+        max_bytes=1 << 20,
     ),
     "connection to the database": Parser(
         read_connection,
@@ -278,12 +278,12 @@ PARSERS: Final = {
             + http2_server.message(1, b"a")
             + http2_server.result(1),
         ),
-        most_bytes=1 << 18,  # asyncio never passes on more at once
+        max_bytes=1 << 18,  # asyncio never passes on more at once
     ),
     "error of an object store": Parser(
         lambda data: _describe_error(OSError(data.decode(errors="replace"))),
         (b"403 at https://s3/b?X-Sig=a: <?xml version='1.0'?><Error><Code>Denied</Code><Message>No</Message></Error>",),
-        most_bytes=1 << 20,
+        max_bytes=1 << 20,
     ),
     "credentials of a light witness": Parser(
         in_file(lambda path: (read_credentials(path, "s3"), read_credentials(path, "azure"))),

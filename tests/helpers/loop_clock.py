@@ -21,7 +21,7 @@ import pytest
 CHECK_INTERVAL_S: Final = 0.05
 SLOWEST: Final = 0.05
 """The clock never runs slower than this part of real time, so that every limit ends."""
-MOST_CARRIED_S: Final = 1.0
+MAX_CARRIED_S: Final = 1.0
 SMALLEST_STEP_S: Final = 1e-7
 """Like a real clock, a running clock never shows the same time twice, so times keep the order of their events."""
 
@@ -65,7 +65,7 @@ class _Clock:
             previous, self._waits_s, self._checked_s = self._waits_s, _cpu_waits_s(), real_s
             self._carried_s += max([0.0, *(wait_s - previous.get(one, 0.0) for one, wait_s in self._waits_s.items())])
             lost_s = min(self._carried_s, passed_s * (1 - SLOWEST))
-            self._carried_s = min(self._carried_s - lost_s, MOST_CARRIED_S)
+            self._carried_s = min(self._carried_s - lost_s, MAX_CARRIED_S)
             self._ahead_s -= lost_s
         self._shown_s = max(self._shown_s + SMALLEST_STEP_S, real_s + self._ahead_s)
         return self._shown_s

@@ -26,7 +26,7 @@ from quorate.lab.privileges import can_isolate_programs, why_no_namespaces
 ROOT: Final = Path(__file__).parents[2]
 TABLE: Final = "requirements/system.txt"
 QUICK: Final = "not (root or etcd or needs or slow or soak)"
-MOST_WORKERS: Final = 8
+MAX_WORKERS: Final = 8
 """Each worker needs seconds to collect the tests, and about 500 MiB."""
 
 ABILITIES: Final[Mapping[str, Callable[[], str]]] = {
@@ -92,7 +92,7 @@ def pytest_cmdline_main(config: pytest.Config) -> None:
     is_for_debugging = option.usepdb or option.capture == "no" or option.keyword
     may_start_workers = not hasattr(config, "workerinput") and getattr(option, "numprocesses", 0) is None
     if is_everything and may_start_workers and not is_for_debugging:
-        option.numprocesses, option.dist = min(len(os.sched_getaffinity(0)) + 1, MOST_WORKERS), "worksteal"
+        option.numprocesses, option.dist = min(len(os.sched_getaffinity(0)) + 1, MAX_WORKERS), "worksteal"
 
 
 def pytest_report_header(config: pytest.Config) -> list[str]:

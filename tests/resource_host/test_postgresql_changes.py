@@ -309,11 +309,11 @@ def test_lag_is_the_age_of_the_oldest_change_that_a_replica_lacks() -> None:
     lags.note(100, {"n2": 100, "n3": 100}, 500.0)
     lags.note(200, {"n2": 150}, 501.0)
     assert lags.of == {"n2": Lag(size_bytes=50), "n3": Lag(size_bytes=100)}, "a time without changes is no lag"
-    for second in range(1, 3 * lag.MOST_SAMPLES):
+    for second in range(1, 3 * lag.MAX_SAMPLES):
         lags.note(200 + second, {"n2": 198 + second}, 501.0 + second)
     assert lags.of["n2"] == Lag(size_bytes=2, age_s=1)
-    assert lags.of["n3"].age_s > 2 * lag.MOST_SAMPLES
-    assert len(lags._samples) <= lag.MOST_SAMPLES
+    assert lags.of["n3"].age_s > 2 * lag.MAX_SAMPLES
+    assert len(lags._samples) <= lag.MAX_SAMPLES
 
 
 @pytest.mark.needs("postgresql")

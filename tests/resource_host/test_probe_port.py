@@ -29,7 +29,7 @@ async def test_probes_are_answered_although_many_clients_are_silent() -> None:
         assert first.wait() == 0
         clients = [
             stack.enter_context(socket.create_connection(("127.0.0.1", port), 60))
-            for _ in range(probe_server.MOST_CONNECTIONS + 1)
+            for _ in range(probe_server.MAX_CONNECTIONS + 1)
         ]
         assert clients[0].recv(1) == b"", "the oldest connection has made room"
         clients[-1].sendall(b"GET / HTTP/1.1\r\n\r\n")

@@ -74,13 +74,13 @@ async def test_program_is_killed_at_its_time_limit(run: Run, script: str) -> Non
 
 @pytest.mark.parametrize("script", ["yes", "yes >&2"])
 async def test_program_is_killed_when_it_prints_too_much(run: Run, script: str) -> None:
-    ended = await run(ChildProgram(("sh", "-c", script), timeout_s=LONG_S, most_bytes=1000))
+    ended = await run(ChildProgram(("sh", "-c", script), timeout_s=LONG_S, max_bytes=1000))
     assert (ended.status, ended.words) == (None, "printed more than 1000 bytes")
     assert len(ended.output + ended.errors) < 100_000
 
 
 async def test_talkative_program_can_run_on_while_only_the_end_of_its_output_is_kept(run: Run) -> None:
-    ended = await run(ChildProgram(("seq", "100000"), timeout_s=LONG_S, most_bytes=7, keeps_end=True))
+    ended = await run(ChildProgram(("seq", "100000"), timeout_s=LONG_S, max_bytes=7, keeps_end=True))
     assert (ended.status, ended.output) == (0, b"100000\n")
 
 

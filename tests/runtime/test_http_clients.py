@@ -50,7 +50,7 @@ def send(request: pytest.FixtureRequest) -> Send:
 
 
 def get(server: UnfriendlyServer, timeout_s: float = 600.0, *, cuts: bool = False) -> HttpRequest:
-    return HttpRequest("GET", f"http://{server.address}/", timeout_s=timeout_s, most_bytes=2000, cuts=cuts)
+    return HttpRequest("GET", f"http://{server.address}/", timeout_s=timeout_s, max_bytes=2000, cuts=cuts)
 
 
 @pytest.mark.slow
@@ -88,7 +88,7 @@ async def test_failure_says_if_the_server_can_have_received_the_request(send: Se
 
 async def test_request_that_is_cancelled_at_any_moment_before_tls_leaves_no_socket_open() -> None:
     with socket.create_server(("127.0.0.1", 0), backlog=128) as listener:  # the kernel accepts, and nobody answers
-        request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", timeout_s=600, most_bytes=1)
+        request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", timeout_s=600, max_bytes=1)
         gc.disable()
         try:
             before = set(os.listdir("/proc/self/fd"))  # noqa: PTH208
@@ -120,7 +120,7 @@ def test_connection_that_is_reset_before_tls_leaves_no_socket_open(
 
     monkeypatch.setattr(socket, "create_connection", connect_and_reset)
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", timeout_s=600, most_bytes=1)
+        request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", timeout_s=600, max_bytes=1)
         with contextlib.closing(kind(ssl.create_default_context())) as client, pytest.raises(NoAnswer) as raised:
             client.send(request)
         with pytest.raises(OSError, match="Bad file descriptor"):

@@ -63,7 +63,7 @@ def in_template(text: str) -> Iterator[Named]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("files", "commands_in", "least"),
+    ("files", "commands_in", "minimum"),
     [
         ("*.md", in_page, 10),
         ("docs/**/*.md", in_page, 900),
@@ -75,10 +75,10 @@ def in_template(text: str) -> Iterator[Named]:
     ],
 )
 def test_command_line_accepts_every_command(
-    files: str, commands_in: Callable[[str], Iterator[Named]], least: int
+    files: str, commands_in: Callable[[str], Iterator[Named]], minimum: int
 ) -> None:
     named = [(path.relative_to(ROOT), *one) for path in ROOT.glob(files) for one in commands_in(path.read_text())]
-    assert len(named) >= least, "the search misses commands"
+    assert len(named) >= minimum, "the search misses commands"
     faults = [
         (path, words, fault_of(words, is_whole=is_whole, allows_old_names=path.name == "CHANGELOG.md"))
         for path, words, is_whole in named

@@ -59,9 +59,9 @@ def test_documented_default_of_each_setting_is_correct(key: str) -> None:
 
 @pytest.mark.parametrize("key", RANGES)
 def test_documented_range_of_each_setting_is_correct(key: str) -> None:
-    least, most = RANGES[key]
+    minimum, maximum = RANGES[key]
     said = rows("node-toml.md")[key][1]
-    assert said == "port" if (least, most) == (1, 65535) else said.startswith(f"{least} to {most}")
+    assert said == "port" if (minimum, maximum) == (1, 65535) else said.startswith(f"{minimum} to {maximum}")
 
 
 FIGURES = {

@@ -23,8 +23,8 @@ def test_every_common_property_of_resources_is_documented_correctly() -> None:
         if definition.default is not None:
             assert row[4] == str(definition.default), definition.name
         if definition.minimum is not None:
-            most = "all-ones" if definition.maximum == NEVER_MS else f"{definition.maximum:g}"
-            assert row[3] == f"{definition.minimum:g}–{most}", definition.name
+            maximum = "all-ones" if definition.maximum == NEVER_MS else f"{definition.maximum:g}"
+            assert row[3] == f"{definition.minimum:g}–{maximum}", definition.name
 
 
 def test_every_flag_of_a_resource_is_documented() -> None:

@@ -17,7 +17,7 @@ from quorate.control.cluster.sessions import begin_session, hash_of, new_session
 from quorate.control.groups.group import delete_group, group_offline, group_online
 from quorate.model import keys
 from quorate.schema.objects import ClusterStatus, WhoAmI
-from quorate.web.budgets import MOST_S, Budgets
+from quorate.web.budgets import MAX_CHARGE_S, Budgets
 from quorate.web.cluster_now import ClusterNow
 from quorate.web.live import Live
 from quorate.web.service import Service
@@ -117,7 +117,7 @@ async def test_costly_view_stays_old_for_a_while_and_then_the_pages_are_told(
 
         assert await groups() == 2
         now_s = asyncio.get_running_loop().time()
-        budgets.add(("/v1/cluster",), now_s - MOST_S, now_s)
+        budgets.add(("/v1/cluster",), now_s - MAX_CHARGE_S, now_s)
         await make_group(world, "new")
         assert (await groups(), await groups(), renewals.qsize()) == (2, 2, 0)
         leap(budgets.wait_s("/v1/cluster"))

@@ -37,7 +37,7 @@ from quorate.model.resources.workload import GroupSpec, ResourceFact
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 from quorate.schema.resources import ResourceChange
-from quorate.web.pages.long_lists import MOST_ROWS
+from quorate.web.pages.long_lists import MAX_ROWS
 
 __all__ = ["browser"]
 PAGES = (
@@ -368,29 +368,29 @@ async def test_pages_of_nodes_say_since_when_a_node_is_down(browser: Browser) ->
 
 
 async def test_long_list_of_groups_has_pages_and_its_filter_finds_groups_on_all_of_them(browser: Browser) -> None:
-    names = [f"shop-{number:03}" for number in range(MOST_ROWS + 50)]
+    names = [f"shop-{number:03}" for number in range(MAX_ROWS + 50)]
     specs = [(keys.SPEC_GROUP + name, GroupSpec(id=name, name=name)) for name in names]
     await browser.world.put(*specs)
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
     first = await browser.page("/groups?q=shop")
-    assert (first.names, list(first.links)) == (names[:MOST_ROWS], ["next"])
+    assert (first.names, list(first.links)) == (names[:MAX_ROWS], ["next"])
     second = await browser.page(first.links["next"])
-    assert (second.names, list(second.links)) == (names[MOST_ROWS:], ["prev"])
+    assert (second.names, list(second.links)) == (names[MAX_ROWS:], ["prev"])
     assert (await browser.page(second.links["prev"])).names == first.names
     assert (await browser.page(f"/groups?q={names[-1]}")).names == [names[-1]]
 
 
 async def test_long_history_has_pages(browser: Browser) -> None:
     record = AuditRecord(at="", author="ben", verb="move", kind="group", object_id="old", object_name="old")
-    for number in range(2 * MOST_ROWS):
+    for number in range(2 * MAX_ROWS):
         await browser.world.put((f"{keys.AUDIT}{number:026}", record))
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
     pages = [await browser.page("/changes?object=old")]
     while following := pages[-1].links.get("next"):
         pages.append(await browser.page(following))
-    assert [len(page.names) for page in pages] == [MOST_ROWS, MOST_ROWS]
+    assert [len(page.names) for page in pages] == [MAX_ROWS, MAX_ROWS]
     assert not set(pages[0].names) & set(pages[1].names)
     assert (await browser.page(pages[1].links["prev"])).names == pages[0].names
 

@@ -9,7 +9,7 @@ import pytest
 
 from quorate.model.backup.archive import BACKUP_FORMAT, BackupEntry, BackupManifest
 from quorate.model.base import Damaged, replace
-from quorate.wire.backup_archive import ENTRIES_MOST, entries_digest, entry_lines, read_archive, write_archive
+from quorate.wire.backup_archive import MAX_ENTRIES, entries_digest, entry_lines, read_archive, write_archive
 
 ENTRIES = (BackupEntry(key="a/1", value=b'{"x":1}'), BackupEntry(key="b", value=bytes(range(256))))
 
@@ -80,8 +80,8 @@ def test_backup_archive_with_additional_members_or_too_many_keys_is_refused() ->
         read_archive(with_member(tarfile.TarInfo("more")), "x")
     with pytest.raises(Damaged, match="more data after"):
         read_archive(archive()[: -tarfile.RECORDSIZE // 2] + archive(), "x")
-    lines = b"{}\n" * (ENTRIES_MOST + 1)
-    many = replace(manifest(lines), entries=ENTRIES_MOST + 1)
+    lines = b"{}\n" * (MAX_ENTRIES + 1)
+    many = replace(manifest(lines), entries=MAX_ENTRIES + 1)
     with pytest.raises(Damaged, match="at most"):
         read_archive(write_archive(many, lines), "x")
 

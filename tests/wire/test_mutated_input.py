@@ -330,16 +330,16 @@ def mutated(sample: bytes, chance: random.Random) -> bytes:
     return bytes(data)
 
 
-def large(sample: bytes, most_bytes: int) -> Iterator[bytes]:
+def large(sample: bytes, max_bytes: int) -> Iterator[bytes]:
     """Yield inputs of the greatest length: many names, deep nesting, and the sample with a part of it repeated."""
-    names = b",".join(b'"%x":0' % number for number in range(most_bytes // 8))[: most_bytes - 8].rpartition(b",")[0]
+    names = b",".join(b'"%x":0' % number for number in range(max_bytes // 8))[: max_bytes - 8].rpartition(b",")[0]
     yield b"{" + names + b"}"
     yield b"[" + names.replace(b":", b",") + b"]"
     for piece in (b"[", b'{"a":', b"9", b"\xff", b"\0", b"\n", b" ", b"a=", b"%41", sample):
-        yield (piece * (most_bytes // len(piece)))[:most_bytes]
+        yield (piece * (max_bytes // len(piece)))[:max_bytes]
     for part in range(4):
         at, end = len(sample) * part // 4, len(sample) * (part + 1) // 4
-        room = max(most_bytes - len(sample), 0)
+        room = max(max_bytes - len(sample), 0)
         yield sample[:end] + (sample[at:end] * (room // max(end - at, 1))) + sample[end:]
 
 
@@ -369,7 +369,7 @@ def test_randomly_changed_input_causes_no_undeclared_error(name: str, count: int
 @pytest.mark.parametrize("name", PARSERS)
 def test_longest_input_needs_little_time_of_the_cpu(name: str) -> None:
     for sample in PARSERS[name].samples:
-        for data in large(sample, PARSERS[name].most_bytes):
+        for data in large(sample, PARSERS[name].max_bytes):
             read(name, data)
 
 

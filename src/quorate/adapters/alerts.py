@@ -34,9 +34,9 @@ if TYPE_CHECKING:
 
 TIMEOUT_S: Final = 25.0
 """Overall timeout for one delivery, in seconds."""
-MOST_CHARACTERS: Final = 300
+MAX_CHARACTERS: Final = 300
 """Maximum number of characters of a response or of program output that an error message quotes."""
-MOST_BYTES: Final = 65_536
+MAX_BYTES: Final = 65_536
 """Maximum number of bytes read from a mail server or webhook, or kept of a program's output."""
 
 
@@ -101,10 +101,10 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
 
 
 class _LimitedReader(io.RawIOBase):
-    """Reads at most `MOST_BYTES` from a socket, until the deadline `end_s`."""
+    """Reads at most `MAX_BYTES` from a socket, until the deadline `end_s`."""
 
     def __init__(self, connection: socket.socket, end_s: float) -> None:
-        self._connection, self._end_s, self._left_bytes = connection, end_s, MOST_BYTES
+        self._connection, self._end_s, self._left_bytes = connection, end_s, MAX_BYTES
 
     @override
     def readable(self) -> bool:
@@ -113,7 +113,7 @@ class _LimitedReader(io.RawIOBase):
     @override
     def readinto(self, buffer: Buffer, /) -> int:
         if self._left_bytes <= 0:
-            raise OSError(f"the response is larger than {MOST_BYTES} bytes")
+            raise OSError(f"the response is larger than {MAX_BYTES} bytes")
         while (left_s := self._end_s - boot_time_s()) > 0:
             stop_if_abandoned()
             self._connection.settimeout(min(left_s, 0.5))
@@ -139,9 +139,7 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
     if token := secrets.get("token"):
         headers["authorization"] = f"Bearer {token}"
     url, body = secrets.get("url") or receiver.target, encode(message)
-    request = HttpRequest(
-        "POST", url, timeout_s=TIMEOUT_S, most_bytes=MOST_BYTES, cuts=True, headers=headers, body=body
-    )
+    request = HttpRequest("POST", url, timeout_s=TIMEOUT_S, max_bytes=MAX_BYTES, cuts=True, headers=headers, body=body)
     try:
         async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.of_node().url_for(url))) as http:
             answer = await http.send(request)
@@ -149,7 +147,7 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
         return f"no response within {TIMEOUT_S:g} s" if problem.is_late else _short(str(problem), secrets)
     if 200 <= answer.status < 300:
         return ""
-    text = complete_lines(answer.content, MOST_BYTES)
+    text = complete_lines(answer.content, MAX_BYTES)
     return _short(_with_detail(f"status {answer.status}", text), secrets)
 
 
@@ -165,7 +163,7 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
         ended = await ChildProgram(
             (receiver.target,),
             timeout_s=TIMEOUT_S,
-            most_bytes=MOST_BYTES,
+            max_bytes=MAX_BYTES,
             keeps_end=True,
             input=encode(message),
             environment=fixed_environment(account) | Proxy.of_node().for_programs(),
@@ -187,4 +185,4 @@ def _with_detail(what: str, detail: str) -> str:
 def _short(text: str, secrets: Mapping[str, str]) -> str:
     """Mask the secrets in a text, and truncate it to one short line."""
     text = SecretMask(secret_parts(list(secrets.values()))).hide(text)
-    return " ".join(text.split())[:MOST_CHARACTERS]
+    return " ".join(text.split())[:MAX_CHARACTERS]

@@ -55,7 +55,7 @@ class InstalledAgents:
             ended = await ChildProgram(
                 (str(program),),
                 timeout_s=timeout_s,
-                most_bytes=MAX_OUTPUT_BYTES,
+                max_bytes=MAX_OUTPUT_BYTES,
                 keeps_end=True,
                 input=lines.encode(),
                 errors="in output",

@@ -56,7 +56,7 @@ class Controllers(Protocol):
         """Return the parent for new cgroups with this controller. Raises LimitsUnavailable."""
         ...
 
-    def limit_memory(self, group: Path, most_bytes: int) -> None:
+    def limit_memory(self, group: Path, max_bytes: int) -> None:
         """Set a cgroup's memory limit, and disallow swap. Raises OSError."""
         ...
 
@@ -80,11 +80,11 @@ class Version2:
             raise LimitsUnavailable(f"the cgroup {self._own.parent} does not have the controller {controller}")
         return self._own.parent
 
-    def limit_memory(self, group: Path, most_bytes: int) -> None:
+    def limit_memory(self, group: Path, max_bytes: int) -> None:
         """Set the memory and swap limits. Without swap accounting, the swap file does not exist."""
         if (group / "memory.swap.max").exists():
             (group / "memory.swap.max").write_text("0")
-        (group / "memory.max").write_text(str(most_bytes))
+        (group / "memory.max").write_text(str(max_bytes))
 
     def killed(self, group: Path) -> int:
         """Return the number of OOM kills, from memory.events."""
@@ -111,15 +111,15 @@ class Version1:
             raise LimitsUnavailable(f"the cgroup {group} is not delegated to this node")
         return group
 
-    def limit_memory(self, group: Path, most_bytes: int) -> None:
+    def limit_memory(self, group: Path, max_bytes: int) -> None:
         """Write the limits of memory and swap.
 
         With a swappiness of 0, the group swaps nothing when it reaches its limit.
         """
         (group / "memory.swappiness").write_text("0")
-        (group / "memory.limit_in_bytes").write_text(str(most_bytes))
+        (group / "memory.limit_in_bytes").write_text(str(max_bytes))
         if (group / "memory.memsw.limit_in_bytes").exists():  # limit of memory and swap together
-            (group / "memory.memsw.limit_in_bytes").write_text(str(most_bytes))
+            (group / "memory.memsw.limit_in_bytes").write_text(str(max_bytes))
 
     def killed(self, group: Path) -> int:
         """Return the number of OOM kills, from memory.oom_control."""
@@ -136,7 +136,7 @@ class ProgramGroup:
         self._last = LimitCounts()
         self._directories: dict[Controller, Path] = {}
         try:
-            parents = {controller: controllers.parent(controller) for controller, most in wanted.items() if most}
+            parents = {controller: controllers.parent(controller) for controller, maximum in wanted.items() if maximum}
             while not self._directories:
                 name = next(names)
                 if all(_recreate_group(parent / name) for parent in set(parents.values())):

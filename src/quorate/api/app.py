@@ -347,10 +347,10 @@ def _openapi_endpoint(context: EventContext) -> Endpoint:
     return endpoint
 
 
-async def _receive_body(request: Request, most: int) -> bytes:
-    data = await receive_body(request.stream(), most)
+async def _receive_body(request: Request, max_bytes: int) -> bytes:
+    data = await receive_body(request.stream(), max_bytes)
     if data is None:
-        raise Refused([error("body_too_large", most=most)])
+        raise Refused([error("body_too_large", most=max_bytes)])
     return data
 
 

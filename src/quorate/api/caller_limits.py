@@ -84,7 +84,7 @@ class CallerLimits:
     """Tracks each caller's requests on one node, and assigns thread pools."""
 
     def __init__(self) -> None:
-        self._threads_of = {role: Pool(most) for role, most in THREADS_OF_ROLE.items()}
+        self._threads_of = {role: Pool(maximum) for role, maximum in THREADS_OF_ROLE.items()}
         self._shares: dict[tuple[str, Role, bool], _Share] = {}
         """Never deleted, because a share records the CPU time used. Only administrators can create names."""
 

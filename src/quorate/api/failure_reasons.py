@@ -30,7 +30,7 @@ from quorate.model.problems import Problem, error, limited_problems, warning
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import CORE_GROUP, should_be_online, wants_online
 
-MOST_FINDINGS: Final = 3
+MAX_FINDINGS: Final = 3
 
 
 def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tuple[Problem, ...]:
@@ -52,7 +52,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         return (why_not_back(view, done, context.wall_time_s()),)
     found = explain_group(view, group, now(context))
     if found.running and (is_copy(group) or view.groups[group].record.has_copies):
-        reason = "; ".join(found.findings[:MOST_FINDINGS] or found.waits_for) or "other nodes have the instances"
+        reason = "; ".join(found.findings[:MAX_FINDINGS] or found.waits_for) or "other nodes have the instances"
         return (error("copy_stays_as_it_is", where=done.name, name=done.name, reason=reason, group=found.group),)
     if not found.why_not_running or _runs(view, group):
         return (_not_on_target(view, group, began_s),)
@@ -74,7 +74,7 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
     if requested_node(view, done):
         return (why_not_back(view, done, context.wall_time_s()),)
     found = explain_group(view, group, now(context))
-    reason = "; ".join((found.waits_for if found.running or _runs(view, group) else found.findings)[:MOST_FINDINGS])
+    reason = "; ".join((found.waits_for if found.running or _runs(view, group) else found.findings)[:MAX_FINDINGS])
     steps = "; ".join(found.what_would_help) or _explain_command(found.group)
     return (
         (warning("group_not_ready", where=found.group, group=found.group, reason=reason, steps=steps),)

@@ -96,7 +96,7 @@ class Forwarder:
                     f"https://{host}:{node.api_port}{target}",
                     timeout_s=FORWARD_TIMEOUT_S,
                     connect_s=CONNECT_TIMEOUT_S,
-                    most_bytes=ANSWER_LIMIT_BYTES,
+                    max_bytes=ANSWER_LIMIT_BYTES,
                     headers=headers,
                     body=body,
                 )

@@ -11,8 +11,8 @@ from quorate.runtime.overriding import override
 class Amount(click.ParamType[float]):
     """A time or a size, which the command gets in `unit`. A time without a unit means seconds."""
 
-    def __init__(self, unit: str, most: float = 1 << 32, *, least: float = 0, is_whole: bool = True) -> None:
-        self._unit, self._least, self._most, self._is_whole = unit, least, most, is_whole
+    def __init__(self, unit: str, maximum: float = 1 << 32, *, minimum: float = 0, is_whole: bool = True) -> None:
+        self._unit, self._minimum, self._maximum, self._is_whole = unit, minimum, maximum, is_whole
         self._is_time = example_of(unit) == example_of("s")
         self.name = "time" if self._is_time else "size"
 
@@ -28,8 +28,8 @@ class Amount(click.ParamType[float]):
         option, given = param.opts[0] if param else "", quoted(str(value))
         if found is None:
             raise Refused([error("amount_form", option=option, value=given, kind=self.name, example=example_of(unit))])
-        if not self._least <= found <= self._most:
-            low, high = amount_text(self._least, unit), amount_text(self._most, unit)
+        if not self._minimum <= found <= self._maximum:
+            low, high = amount_text(self._minimum, unit), amount_text(self._maximum, unit)
             raise Refused([error("amount_range", option=option, value=given, least=low, most=high)])
         if self._is_whole and not isinstance(found, int):
             raise Refused([error("amount_too_fine", option=option, value=given, unit=unit)])

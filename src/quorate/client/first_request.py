@@ -36,7 +36,7 @@ def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[
         url + path,
         timeout_s=2 * CONNECT_TIMEOUT_S + ANSWER_LIMIT_S,
         connect_s=CONNECT_TIMEOUT_S,
-        most_bytes=FIRST_ANSWER_BYTES,
+        max_bytes=FIRST_ANSWER_BYTES,
         body=encode(body),
         server_name=server_name,
     )

@@ -28,7 +28,7 @@ OLDEST_INCIDENT_S: Final = 3600.0
 FIRST_RETRY_S: Final = 10.0
 LONGEST_RETRY_S: Final = 600.0
 """Maximum delay before a notification is retried, in seconds. The delay doubles with each attempt."""
-MOST_TRIES: Final = 150
+MAX_TRIES: Final = 150
 """Maximum attempts for one notification. Together they take about a day."""
 ALERTS_KEPT: Final = 100
 NODE_DOWN: Final = "node_not_up"
@@ -209,7 +209,7 @@ def is_due(told: Delivery, phase: Phase, now_s: float) -> bool:
     """Return True if a notification is undelivered, has attempts left, and its retry delay has passed."""
     is_told = told.ended if phase == "ended" else told.began
     pause_s = min(FIRST_RETRY_S * 2 ** max(told.tries - 1, 0), LONGEST_RETRY_S) if told.tries else 0.0
-    return not is_told and told.tries < MOST_TRIES and abs(now_s - told.tried_s) >= pause_s  # a clock can go back
+    return not is_told and told.tries < MAX_TRIES and abs(now_s - told.tried_s) >= pause_s  # a clock can go back
 
 
 def with_result(alert: Alert, receiver: str, phase: Phase, now_s: float, problem: str) -> Alert:

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
-from quorate.core.alerts import GONE_S, MOST_TRIES, Phase, is_due, passes_filters
+from quorate.core.alerts import GONE_S, MAX_TRIES, Phase, is_due, passes_filters
 from quorate.core.authority.messages import Heard, Report
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import CANNOT_REPORT, Alert, AlertReceiver, Delivery
@@ -81,7 +81,7 @@ def _wants(receiver: AlertReceiver) -> bool:
 
 
 def _awaits_end(told: Delivery) -> bool:
-    return told.began and not told.ended and told.tries < MOST_TRIES
+    return told.began and not told.ended and told.tries < MAX_TRIES
 
 
 def is_sender(node: int, heard: Iterable[Heard], stalled_services: Collection[int]) -> bool:

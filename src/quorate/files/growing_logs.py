@@ -21,19 +21,19 @@ def rotated_log(path: Path) -> Path:
     return path.with_suffix(".log.1")
 
 
-def limit_log_size(path: Path, most_bytes: int = MAX_LOG_BYTES) -> None:
-    """Copy a log to `rotated_log` and truncate it, if it exceeds `most_bytes`. Raises OSError."""
+def limit_log_size(path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
+    """Copy a log to `rotated_log` and truncate it, if it exceeds `max_bytes`. Raises OSError."""
     with path.open("r+b") as log:
         size = os.fstat(log.fileno()).st_size
-        if size <= most_bytes:
+        if size <= max_bytes:
             return
-        left_out = max(0, size - 2 * most_bytes)
+        left_out = max(0, size - 2 * max_bytes)
         new = path.with_suffix(".log.new")
         with new.open("wb") as kept:
             if left_out:
                 kept.write(f"[{left_out} bytes are missing here: they were written too fast]\n".encode())
             log.seek(left_out)
-            room = 3 * most_bytes
+            room = 3 * max_bytes
             while room > 0 and (piece := log.read(min(room, _PIECE_BYTES))):
                 room -= kept.write(piece)
         log.truncate(0)

@@ -40,7 +40,7 @@ ROUTE_WORDS: Final = {
     "table": "table",
 }
 """The parameters of the Route agent, by route keyword."""
-MOST_DELAY_S: Final = 1000
+MAX_DELAY_S: Final = 1000
 """The maximum preempt_delay that keepalived allows."""
 
 
@@ -157,7 +157,7 @@ def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
         return {}
     settings: Settings = {"auto_failback_type": 1}
     delay_ms = milliseconds(delay.take()) if delay is not None else None
-    if delay is not None and delay_ms is not None and delay_ms <= MOST_DELAY_S * 1000:
+    if delay is not None and delay_ms is not None and delay_ms <= MAX_DELAY_S * 1000:
         settings["failback_stable_s"] = delay_ms // 1000
         report.carried(delay, f"failback_stable_s of group {name}")
     return settings

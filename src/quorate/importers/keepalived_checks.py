@@ -117,9 +117,9 @@ def _plain_words(command: str) -> list[str]:
     return [] if _FOR_A_SHELL.search(_QUOTED.sub("", command)) or _OF_A_SHELL.intersection(words[:1]) else words
 
 
-def _accepted(statement: Statement | None, read: Callable[[str], int | None], least: int, most: int) -> int | None:
+def _accepted(statement: Statement | None, read: Callable[[str], int | None], minimum: int, maximum: int) -> int | None:
     """Return the number in a statement. If it is missing or out of range, return None and leave it unread."""
-    if statement is None or (number := read(statement.take())) is None or not least <= number <= most:
+    if statement is None or (number := read(statement.take())) is None or not minimum <= number <= maximum:
         return None
     statement.accept()
     return number

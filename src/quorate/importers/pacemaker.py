@@ -131,10 +131,10 @@ class _Resources:
             return 0
         made = [new_resource(scratch, self._find_type, one, one.id) for one in primitives]
         fit = (one is not None and one.manifest and one.manifest.allows_copies(one.draft.properties) for one in made)
-        most = whole_number(values.get("clone-max", str(len(self.nodes))))
-        if not made or not all(fit) or not most or values.get("clone-node-max", "1") != "1":
+        maximum = whole_number(values.get("clone-max", str(len(self.nodes))))
+        if not made or not all(fit) or not maximum or values.get("clone-node-max", "1") != "1":
             return 0
-        return "all" if most >= len(self.nodes) else most
+        return "all" if maximum >= len(self.nodes) else maximum
 
     def _add_group(self, outer: Element, element: Element, primitives: list[Primitive], copies: int | str = 0) -> None:
         """Add a group. Each resource depends on the previous one, unless the group is unordered.

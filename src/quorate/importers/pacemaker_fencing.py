@@ -149,8 +149,8 @@ def _with_parameters(
         (given.get("delay"), "delay_ms", 1),
     )
     for time, setting, unit_ms in times:
-        least, most = RANGES[setting]
-        if time and (time_ms := milliseconds(time.value)) is not None and least <= time_ms // unit_ms <= most:
+        minimum, maximum = RANGES[setting]
+        if time and (time_ms := milliseconds(time.value)) is not None and minimum <= time_ms // unit_ms <= maximum:
             value = time_ms // unit_ms
             entry = replace(entry, delay_ms=value) if setting == "delay_ms" else replace(entry, timeout_s=value)
             report.carried(time.part, f"{setting} of fence device {primitive.id}")

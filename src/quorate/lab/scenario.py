@@ -40,7 +40,7 @@ _SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACH
 WEB_SERVER = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
 """The web server's argv, without its address and port."""
 PROCESS = b"web_server.py"
-MOST_BYTES = 1 << 16
+MAX_CMDLINE_BYTES = 1 << 16
 """More than the length of any lab process's command line."""
 
 
@@ -256,7 +256,7 @@ def _command_line(pid: int) -> bytes:
     except OSError:
         return b""
     try:
-        return os.read(file, MOST_BYTES)
+        return os.read(file, MAX_CMDLINE_BYTES)
     except OSError:
         return b""
     finally:

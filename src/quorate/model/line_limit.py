@@ -13,8 +13,8 @@ PERIOD_S: Final = 60.0
 class LineLimit:
     """A per-kind rate limiter for log lines. The number of kinds must be bounded."""
 
-    def __init__(self, most: int = MAX_LINES) -> None:
-        self._most = most
+    def __init__(self, max_lines: int = MAX_LINES) -> None:
+        self._max_lines = max_lines
         self._counted: dict[Hashable, tuple[float, int]] = {}
         """For each kind: the start of its current period, and its line count since then."""
 
@@ -26,8 +26,8 @@ class LineLimit:
         since_s, lines = self._counted.get(kind, (now_s, 0))
         left_out = 0
         if now_s - since_s >= PERIOD_S:
-            since_s, lines, left_out = now_s, 0, max(lines - self._most, 0)
+            since_s, lines, left_out = now_s, 0, max(lines - self._max_lines, 0)
         self._counted[kind] = since_s, lines + 1
-        if lines >= self._most:
+        if lines >= self._max_lines:
             return None
         return {"left_out": left_out} if left_out else {}

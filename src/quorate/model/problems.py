@@ -114,11 +114,13 @@ def similar_name(name: str, known: Iterable[str]) -> str:
     return folded[near[0]] if near else ""
 
 
-def limited_problems(found: Sequence[T], problem: Callable[[T], Problem], most: int = MAX_PROBLEMS) -> list[Problem]:
-    """Return problems for the first `most` entries of `found`, plus one that counts the rest."""
-    problems = [problem(each) for each in found[:most]]
-    if len(found) > most:
-        problems.append(error("more_problems", more=counted(len(found) - most, "more problem")))
+def limited_problems(
+    found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_PROBLEMS
+) -> list[Problem]:
+    """Return problems for the first `max_problems` entries of `found`, plus one that counts the rest."""
+    problems = [problem(each) for each in found[:max_problems]]
+    if len(found) > max_problems:
+        problems.append(error("more_problems", more=counted(len(found) - max_problems, "more problem")))
     return problems
 
 

@@ -12,7 +12,7 @@ from quorate.output.times import Clock
 from quorate.schema.history import PastChange, PastChanges
 from quorate.schema.incidents import IncidentLine
 
-MOST_LATEST: Final = 6
+MAX_LATEST: Final = 6
 
 
 class ChangeLine(LocalValue):
@@ -120,8 +120,8 @@ def change_lines(clock: Clock, changes: PastChanges) -> tuple[ChangeLine, ...]:
 def latest_lines(clock: Clock, changes: PastChanges, incidents: tuple[IncidentLine, ...]) -> list[ChangeLine]:
     """Return the latest changes and incidents, merged, newest first."""
     found = [(one.record.at, change_line(clock, one)) for one in changes.changes]
-    found += [(one.at, incident_line(clock, one)) for one in incidents[:MOST_LATEST]]
-    return [line for _, line in sorted(found, key=lambda pair: pair[0], reverse=True)[:MOST_LATEST]]
+    found += [(one.at, incident_line(clock, one)) for one in incidents[:MAX_LATEST]]
+    return [line for _, line in sorted(found, key=lambda pair: pair[0], reverse=True)[:MAX_LATEST]]
 
 
 def incident_line(clock: Clock, one: IncidentLine) -> ChangeLine:

@@ -11,7 +11,7 @@ from quorate.output.page import Page, Section, Table
 from quorate.output.times import plain_time
 from quorate.schema.checks import CheckList, CheckView
 
-MOST_NAMES: Final = 5
+MAX_NAMES: Final = 5
 """More nodes with the same result are shown only as a count."""
 
 
@@ -21,7 +21,7 @@ def checks_table(found: CheckList) -> Table:
     for check in found.checks:
         for state, count in sorted(Counter(one.state for one in check.nodes).items()):
             same = [one for one in check.nodes if one.state == state]
-            nodes = ", ".join(one.node for one in same) if count <= MOST_NAMES else counted(count, "node")
+            nodes = ", ".join(one.node for one in same) if count <= MAX_NAMES else counted(count, "node")
             rows.append((check.name, state, nodes, same[0].problem or "-"))
     return Table(("check", "state", "nodes", "last error"), tuple(rows))
 

@@ -21,7 +21,7 @@ OLD_S: Final = 10.0
 """The age from which a page warns that its data is stale."""
 START_S: Final = 10.0
 """A group's new owner reports within this time that it is starting the group."""
-MOST_DOTS: Final = 9
+MAX_DOTS: Final = 9
 """With more voters, numbers replace the dots."""
 
 

@@ -6,7 +6,7 @@ from quorate.model.shown_text import listed, readable
 from quorate.output.page import Section, Table
 from quorate.schema.objects import CopiesView, GroupView
 
-MOST_ROWS = 8
+MAX_ROWS = 8
 """With more nodes than this, nodes in the same state share a row."""
 
 
@@ -29,7 +29,7 @@ def copies_section(copies: CopiesView | None) -> tuple[Section, ...]:
         return ()
     alike: dict[tuple[str, str, str], list[str]] = {}
     for one in copies.nodes:
-        alike.setdefault((one.state, one.detail, one.node * (len(copies.nodes) <= MOST_ROWS)), []).append(one.node)
+        alike.setdefault((one.state, one.detail, one.node * (len(copies.nodes) <= MAX_ROWS)), []).append(one.node)
     rows = tuple(
         (listed(nodes) if len(nodes) <= 3 else f"{len(nodes)} nodes", readable(state), detail or "-")
         for (state, detail, _), nodes in alike.items()

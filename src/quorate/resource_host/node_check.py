@@ -37,7 +37,7 @@ from quorate.sdk.memory import (
     World,
 )
 
-MOST_CHECKS: Final = 20
+MAX_CHECKS: Final = 20
 TEXT_LIMIT: Final = 300
 """The maximum length of a check's text, in characters."""
 
@@ -93,7 +93,7 @@ async def _answer(question: NodeQuestion) -> NodeAnswer:
         kind = find_type(question.type)
         checks = await call_type(kind(_LookingContext(question)).check_node)
         checks = (*checks, *path_checks(kind.manifest.properties, question.properties))
-        return NodeAnswer(checks=tuple(map(_limited, checks[:MOST_CHECKS])))
+        return NodeAnswer(checks=tuple(map(_limited, checks[:MAX_CHECKS])))
     except UnknownType as problem:
         return NodeAnswer(unusable=_short(problem))
     except Exception as problem:  # noqa: BLE001 - the code of the type can raise anything

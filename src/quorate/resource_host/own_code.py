@@ -93,7 +93,7 @@ def _remove_old_groups(parent: Path) -> None:
 
 def _end_processes(group: Path) -> int:
     """Kill all processes in a cgroup except this one, and return their number. Raises OSError."""
-    most = (group / "pids.max").read_text()
+    pids_max = (group / "pids.max").read_text()
     (group / "pids.max").write_text("0")  # no process can fork meanwhile
     killed: set[int] = set()
     unread: set[int] = set()
@@ -110,7 +110,7 @@ def _end_processes(group: Path) -> int:
                 break
             time.sleep(0.001)
     finally:
-        (group / "pids.max").write_text(most)
+        (group / "pids.max").write_text(pids_max)
     return len(killed)
 
 

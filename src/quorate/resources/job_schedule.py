@@ -20,7 +20,7 @@ from quorate.model.resources.job_runs import MAX_RUNS, JobRuns, RunCause
 
 LATE_AFTER_S: Final = 5.0
 """A run that starts more than this long after its scheduled time is shown as late."""
-MOST_ATTEMPTS: Final = 3
+MAX_ATTEMPTS: Final = 3
 """The maximum number of starts for one scheduled run. A job that crashes its node must not be retried forever."""
 NODE_ZONE: Final = Path("/etc/localtime")
 
@@ -87,7 +87,7 @@ def next_run(
     last = known.runs[-1] if known.runs else None
     if last is not None and repeats and not last.result:
         attempts = sum(1 for run in known.runs if run.due_s == last.due_s)
-        if attempts < MOST_ATTEMPTS:
+        if attempts < MAX_ATTEMPTS:
             return NextRun(last.due_s, now_s, "repeated", last.local_time)
     schedule = _fields(schedule)
     closed_s, has_fixed_hours = closed_until_s(known), not schedule.split()[-4].startswith("*")

@@ -13,7 +13,7 @@ import socket
 import sys
 
 ANSWER = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
-MOST_CONNECTIONS = 500
+MAX_CONNECTIONS = 500
 """Beyond this, the oldest connection is closed, so idle clients cannot lock out a load balancer."""
 NOBODY = 65_534
 
@@ -22,7 +22,7 @@ def listen(port: int) -> socket.socket:
     """Listen on all IPv4 addresses, and on all IPv6 addresses if the machine has IPv6. Raise OSError."""
     has_ipv6 = socket.has_dualstack_ipv6()
     family = socket.AF_INET6 if has_ipv6 else socket.AF_INET
-    return socket.create_server(("", port), family=family, backlog=MOST_CONNECTIONS, dualstack_ipv6=has_ipv6)
+    return socket.create_server(("", port), family=family, backlog=MAX_CONNECTIONS, dualstack_ipv6=has_ipv6)
 
 
 def serve(listener: socket.socket) -> None:
@@ -40,7 +40,7 @@ def serve(listener: socket.socket) -> None:
             connection.setblocking(False)
             selector.register(connection, selectors.EVENT_READ)
             is_answered[connection] = False
-        if len(is_answered) > MOST_CONNECTIONS:
+        if len(is_answered) > MAX_CONNECTIONS:
             close(next(iter(is_answered)))
 
     def answer(connection: socket.socket) -> None:

@@ -25,7 +25,7 @@ from quorate.runtime.process_setup import launch_prefix, tool_environment
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
 
-MOST_BYTES: Final = 1_000_000
+MAX_BYTES: Final = 1_000_000
 KILL_TIMEOUT_S: Final = 1.0
 """Seconds to wait for a killed process, which cannot die while in uninterruptible disk sleep."""
 _STEP_S: Final = 0.1
@@ -50,10 +50,10 @@ class ChildProgram:
     words: Sequence[str]
     _: KW_ONLY
     timeout_s: float
-    most_bytes: int = MOST_BYTES
+    max_bytes: int = MAX_BYTES
     """Maximum size of stdout and of stderr. The program is killed if it prints more."""
     keeps_end: bool = False
-    """If set, keep the last `most_bytes` of excess output instead of killing the program."""
+    """If set, keep the last `max_bytes` of excess output instead of killing the program."""
     input: bytes = b""
     errors: Literal["apart", "in output", "dropped"] = "apart"
     environment: Mapping[str, str] = field(default_factory=tool_environment)
@@ -174,9 +174,9 @@ class _Run:
         if not part:
             self._close(number)
         elif self._program.keeps_end:
-            del kept[: -self._program.most_bytes]
-        elif len(kept) > self._program.most_bytes:
-            self._limit = f"printed more than {self._program.most_bytes} bytes"
+            del kept[: -self._program.max_bytes]
+        elif len(kept) > self._program.max_bytes:
+            self._limit = f"printed more than {self._program.max_bytes} bytes"
 
     def _close(self, number: int) -> None:
         self.events.unregister(number)

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
 PART_BYTES: Final = 1 << 16
-MOST_HEADERS: Final = 100
+MAX_HEADERS: Final = 100
 KEEP_S: Final = 4.0
 """Maximum idle time of a reused connection. The server could close an older one just as a request is sent."""
 
@@ -79,7 +79,7 @@ class _Answer:
 
     def _read_headers(self) -> dict[str, str]:
         headers: dict[str, str] = {}
-        for _ in range(MOST_HEADERS):
+        for _ in range(MAX_HEADERS):
             if not (line := self._line("(.*)")):
                 return headers
             name, _, value = line.lower().partition(":")
@@ -114,7 +114,7 @@ class DirectHttpClient:
         with self.stream(request, end_s=boot_time_s() + request.timeout_s) as (status, parts):
             while wants_more(request, content) and (part := next(parts, None)) is not None:
                 content += part
-        return HttpAnswer(status, bytes(content[: request.most_bytes]))
+        return HttpAnswer(status, bytes(content[: request.max_bytes]))
 
     @contextlib.contextmanager
     def stream(self, request: HttpRequest, end_s: float = float("inf")) -> Iterator[tuple[int, Iterator[bytes]]]:

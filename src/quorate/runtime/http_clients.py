@@ -38,13 +38,13 @@ class HttpClient:
         self,
         tls: ssl.SSLContext | bool,
         *,
-        most_connections: int = 100,
+        max_connections: int = 100,
         keep_s: float = 5.0,
         uds: str | None = None,
         proxy: str | None = None,
         socket_options: SocketOptions = (),
     ) -> None:
-        limits = httpx2.Limits(max_connections=most_connections, keepalive_expiry=keep_s)
+        limits = httpx2.Limits(max_connections=max_connections, keepalive_expiry=keep_s)
         pool = httpx2.AsyncHTTPTransport(
             tls, trust_env=False, limits=limits, uds=uds, proxy=proxy, socket_options=socket_options
         )
@@ -66,7 +66,7 @@ class HttpClient:
                 async with contextlib.aclosing(answer.aiter_raw()) as parts:
                     while wants_more(request, content) and (part := await anext(parts, None)) is not None:
                         content += part
-        return HttpAnswer(answer.status_code, bytes(content[: request.most_bytes]), certificate)
+        return HttpAnswer(answer.status_code, bytes(content[: request.max_bytes]), certificate)
 
     @contextlib.asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[httpx2.Response]:
@@ -106,7 +106,7 @@ class BlockingHttpClient:
                     content += part
         finally:
             _end_s.reset(previous)
-        return HttpAnswer(answer.status_code, bytes(content[: request.most_bytes]))
+        return HttpAnswer(answer.status_code, bytes(content[: request.max_bytes]))
 
 
 def _limit_reading(event: str, details: Mapping[str, Any]) -> None:

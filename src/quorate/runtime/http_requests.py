@@ -25,13 +25,13 @@ class HttpRequest:
     _: KW_ONLY
     timeout_s: float
     """Overall timeout, including reading the response."""
-    most_bytes: int
+    max_bytes: int
     connect_s: float | None = None
     """A shorter timeout for the TCP connect, and again for the TLS handshake."""
     silence_s: float | None = None
     """A shorter timeout for each read."""
     cuts: bool = False
-    """Truncate a longer response to `most_bytes`, instead of raising NoAnswer."""
+    """Truncate a longer response to `max_bytes`, instead of raising NoAnswer."""
     query: Mapping[str, str] | None = None
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes | None = None
@@ -50,6 +50,6 @@ class HttpAnswer:
 
 def wants_more(request: HttpRequest, content: bytearray) -> bool:
     """Return True if more of the response should be read. Raises NoAnswer if it is too large."""
-    if len(content) > request.most_bytes and not request.cuts:
-        raise NoAnswer(f"the response is larger than {request.most_bytes} bytes")
-    return len(content) < request.most_bytes or not request.cuts
+    if len(content) > request.max_bytes and not request.cuts:
+        raise NoAnswer(f"the response is larger than {request.max_bytes} bytes")
+    return len(content) < request.max_bytes or not request.cuts

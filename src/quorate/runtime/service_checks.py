@@ -18,7 +18,7 @@ async def request_from(url: str, timeout_s: float) -> str:
 
     # This tests liveness, not identity. So certificates are not verified, and the body is not read.
     async with contextlib.aclosing(HttpClient(tls=False)) as client:
-        status = (await client.send(HttpRequest("GET", url, timeout_s=timeout_s, most_bytes=0, cuts=True))).status
+        status = (await client.send(HttpRequest("GET", url, timeout_s=timeout_s, max_bytes=0, cuts=True))).status
     return f"HTTP status {status}" if status >= FIRST_ERROR else ""
 
 

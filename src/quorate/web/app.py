@@ -45,7 +45,7 @@ from quorate.web.logs import last_lines, read_log
 from quorate.web.pages.dialog import undo_path
 from quorate.web.pages.find import find, find_act, find_page, find_settings, owner_of_settings
 from quorate.web.pages.groups import group_page, group_rows, has_columns
-from quorate.web.pages.long_lists import AFTER, MOST_ROWS, page_links
+from quorate.web.pages.long_lists import AFTER, MAX_ROWS, page_links
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
 from quorate.web.pages.overview import in_trouble, offline_by_request, overview
@@ -311,10 +311,10 @@ class Console:
         about = asked.get("object", "")
         query = {name: value for name in ("object", "text", AFTER) if (value := asked.get(name))}
         summary = await self._screen.summary(session)
-        reading = self._service.read(session, "/v1/history", PastChanges, limit=str(MOST_ROWS + 1), **query)
+        reading = self._service.read(session, "/v1/history", PastChanges, limit=str(MAX_ROWS + 1), **query)
         changes = await (or_no_changes(reading) if summary.is_old else reading)  # without a majority, the page says so
-        page = changes.changes[:MOST_ROWS]  # the extra change shows that there is a next page
-        last = str(page[-1].revision) if len(changes.changes) > MOST_ROWS else ""
+        page = changes.changes[:MAX_ROWS]  # the extra change shows that there is a next page
+        last = str(page[-1].revision) if len(changes.changes) > MAX_ROWS else ""
         return self._screen.show(
             "changes.html",
             session,

@@ -13,7 +13,7 @@ SHARE: Final = 0.02
 """Maximum sustained fraction of the daemon's time for one view."""
 SHARES: Final = {"/v1/forecast": 0.1}
 """The fractions for views that a worker process computes. Their time includes the worker's startup."""
-MOST_S: Final = 5.0
+MAX_CHARGE_S: Final = 5.0
 """Cap on the time charged for one request. A slower one was waiting, e.g. for a majority, not working."""
 BURST_S: Final = 30.0
 """Burst allowance: how much waiting time a view may owe before it is throttled."""
@@ -31,7 +31,7 @@ class Budgets:
     def add(self, key: Key, began_s: float, ended_s: float) -> None:
         """Charge a view for the daemon's work between these two event loop times."""
         self._paid_until_s[key] = max(began_s, self._paid_until_s.get(key, 0.0)) + min(
-            ended_s - began_s, MOST_S
+            ended_s - began_s, MAX_CHARGE_S
         ) / SHARES.get(key[0], SHARE)
 
     def wait_s(self, *key: str) -> float:

@@ -21,7 +21,7 @@ from quorate.web.service import NotDone, Service
 from quorate.web.views import Views, position_of
 
 STATUS_PATH: Final = "/v1/cluster"
-MOST_GROUPS: Final = 20
+MAX_GROUPS: Final = 20
 """If more groups have changed, the console fetches the full status."""
 Position = tuple[int, int]
 
@@ -82,7 +82,7 @@ class ClusterNow:
     def _can_update(self, wanted: Position) -> bool:
         """Return True if only a few groups have changed since the cached status."""
         is_told = wanted <= max(self.told, self._at)
-        return is_told and self._others <= self._at and len(self._groups) <= MOST_GROUPS
+        return is_told and self._others <= self._at and len(self._groups) <= MAX_GROUPS
 
     async def _update(self, session: str, status: ClusterStatus) -> None:
         """Fetch the changed groups."""

@@ -16,10 +16,10 @@ from quorate.web.service import NotDone, Service
 LAST_LINES: Final = 5
 TAIL_TIMEOUT_S: Final = 2.0
 """Timeout for a log excerpt on a page about something else, because a node can be slow."""
-MOST_LINES: Final = 200
+MAX_LINES: Final = 200
 
 
-async def read_log(service: Service, session: str, resource: ResourceView, lines: int = MOST_LINES) -> ResourceLog:
+async def read_log(service: Service, session: str, resource: ResourceView, lines: int = MAX_LINES) -> ResourceLog:
     """Return a resource's newest log lines. Raises NotDone."""
     path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
     return await service.read(session, path, ResourceLog, limit=str(lines))

@@ -9,7 +9,7 @@ from starlette.responses import HTMLResponse, Response
 
 from quorate.model.shown_text import capitalized, listed, readable, seconds
 from quorate.output.actions import acts_of
-from quorate.output.cluster_summary import MOST_DOTS, ClusterSummary, summarize
+from quorate.output.cluster_summary import MAX_DOTS, ClusterSummary, summarize
 from quorate.output.replicas import backups_text
 from quorate.output.times import Clock, month_name
 from quorate.schema.incidents import IncidentList
@@ -44,7 +44,7 @@ class Screen:
             course=drawing.course,
             remedy_of=remedy_of,
             acts_of=acts_of,
-            MOST_DOTS=MOST_DOTS,
+            MOST_DOTS=MAX_DOTS,
         )
 
     async def summary(self, session: str) -> ClusterSummary:

@@ -52,7 +52,7 @@ class Service:
     """An HTTP client for this node's daemon."""
 
     def __init__(self, socket: Path) -> None:
-        self._http = HttpClient(tls=False, uds=str(socket), most_connections=MAX_CONNECTIONS, keep_s=KEEP_ALIVE_S)
+        self._http = HttpClient(tls=False, uds=str(socket), max_connections=MAX_CONNECTIONS, keep_s=KEEP_ALIVE_S)
 
     async def __aenter__(self) -> Self:
         return self
@@ -97,7 +97,7 @@ class Service:
         """Yield None once connected, then each store change. Raises NotDone."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{SERVICE_URL}/v1/events?changes=true"
-        request = HttpRequest("GET", url, timeout_s=EVENTS_SILENCE_S, most_bytes=ANSWER_LIMIT_BYTES, headers=headers)
+        request = HttpRequest("GET", url, timeout_s=EVENTS_SILENCE_S, max_bytes=ANSWER_LIMIT_BYTES, headers=headers)
         try:
             async with self._http.stream(request) as answer:
                 if answer.status_code >= 300:
@@ -133,7 +133,7 @@ class Service:
             method,
             SERVICE_URL + path,
             timeout_s=TIMEOUT_S,
-            most_bytes=ANSWER_LIMIT_BYTES,
+            max_bytes=ANSWER_LIMIT_BYTES,
             query=query,
             headers=headers,
             body=body,

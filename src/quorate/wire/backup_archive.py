@@ -21,7 +21,7 @@ from quorate.model.base import Damaged, Value, decode, encode
 MANIFEST: Final = "manifest.json"
 ENTRIES: Final = "entries.jsonl"
 COMPLETE: Final = "COMPLETE"
-ENTRIES_MOST: Final = 1_000_000
+MAX_ENTRIES: Final = 1_000_000
 """Maximum number of keys in a backup. A cluster with 10,000 groups has a few hundred thousand."""
 
 
@@ -77,8 +77,8 @@ def read_archive(data: bytes, where: str) -> Backup:
     found = lines.count(b"\n")
     if found != manifest.entries:
         raise Damaged(where, f"it has {found} keys, but the manifest lists {manifest.entries}")
-    if found > ENTRIES_MOST:
-        raise Damaged(where, f"it has {found} keys, but this release reads at most {ENTRIES_MOST}")
+    if found > MAX_ENTRIES:
+        raise Damaged(where, f"it has {found} keys, but this release reads at most {MAX_ENTRIES}")
     entries = tuple(decode(line, BackupEntry, f"{where}: {ENTRIES}") for line in io.BytesIO(lines))
     return Backup(manifest=manifest, entries=entries)
 

@@ -19,7 +19,7 @@ from quorate.model.base import LocalValue
 VERSION: Final = 1
 SECRET_BYTES: Final = 16
 FINGERPRINT_BYTES: Final = 32
-ENDPOINTS_MOST: Final = 16
+MAX_ENDPOINTS: Final = 16
 """Maximum number of endpoints in a token. One reachable endpoint is enough, and a token must fit on one line."""
 
 
@@ -48,7 +48,7 @@ def encode_token(token: JoinToken) -> str:
     """Encode a token as a base32 string."""
     if len(token.secret) != SECRET_BYTES or len(token.fingerprint) != FINGERPRINT_BYTES:
         raise ValueError("secret or fingerprint of the wrong length")
-    endpoints = token.endpoints[:ENDPOINTS_MOST]
+    endpoints = token.endpoints[:MAX_ENDPOINTS]
     parts = [struct.pack("!BB", VERSION, len(endpoints))]
     for host, port in endpoints:
         packed = ipaddress.ip_address(host).packed

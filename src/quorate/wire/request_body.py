@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import AsyncIterable
 
 
-async def receive_body(parts: AsyncIterable[bytes], most_bytes: int) -> bytes | None:
-    """Return the whole body, or stop reading and return None as soon as it exceeds `most_bytes`."""
+async def receive_body(parts: AsyncIterable[bytes], max_bytes: int) -> bytes | None:
+    """Return the whole body, or stop reading and return None as soon as it exceeds `max_bytes`."""
     body = bytearray()
     async for part in parts:
         body += part
-        if len(body) > most_bytes:
+        if len(body) > max_bytes:
             return None
     return bytes(body)

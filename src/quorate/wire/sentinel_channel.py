@@ -288,7 +288,7 @@ def _report(raw: dict[str, Any]) -> Report:
 
 
 def _suspend_limits(raw: dict[str, Any]) -> SuspendLimits:
-    groups = (GroupLimit(str(one), float(most_s), tuple(map(str, own))) for one, most_s, own in raw["groups"])
+    groups = (GroupLimit(str(one), float(max_s), tuple(map(str, own))) for one, max_s, own in raw["groups"])
     return SuspendLimits(tuple(groups))
 
 

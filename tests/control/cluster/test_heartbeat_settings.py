@@ -91,8 +91,8 @@ async def test_all_errors_in_cluster_settings_are_reported_at_once(world: NodeIn
 
 def around_the_limits(profile: str) -> st.SearchStrategy[ClusterSpec]:
     """Return settings of which about half are accepted. The others are a little too slow."""
-    most_ms = {"fast": 90, "default": 220, "wide": 900}[profile]
-    delay, threshold = st.sampled_from((0, 20, most_ms // 2, most_ms, most_ms + 1)), st.sampled_from((0, 3, 5, 6, 7))
+    max_ms = {"fast": 90, "default": 220, "wide": 900}[profile]
+    delay, threshold = st.sampled_from((0, 20, max_ms // 2, max_ms, max_ms + 1)), st.sampled_from((0, 3, 5, 6, 7))
     values = {f"{reach}_delay_ms": delay for reach in REACHES} | {f"{reach}_threshold": threshold for reach in REACHES}
     return st.fixed_dictionaries(values).map(
         lambda made: replace(cluster_spec(), **dict[str, Any](made, profile=profile))
@@ -111,10 +111,10 @@ def test_accepted_heartbeat_settings_always_detect_silence_before_the_lease_ends
 
 async def test_lease_that_is_too_short_is_refused_with_the_shortest_one(world: NodeInMemory) -> None:
     found = await refused(world, lease_ms=300)
-    least = re.search(r"300 ms is too short for profile fast .* at least (\d+),", found["lease_too_short"])
-    assert least is not None
-    assert list(await refused(world, lease_ms=int(least[1]) - 1)) == ["lease_too_short"]
-    assert (await change(world, lease_ms=int(least[1]))).lease_ms == int(least[1])
+    minimum = re.search(r"300 ms is too short for profile fast .* at least (\d+),", found["lease_too_short"])
+    assert minimum is not None
+    assert list(await refused(world, lease_ms=int(minimum[1]) - 1)) == ["lease_too_short"]
+    assert (await change(world, lease_ms=int(minimum[1]))).lease_ms == int(minimum[1])
     assert list(await refused(world, profile="wide")) == ["lease_too_short"]
 
 

@@ -15,9 +15,9 @@ Rows = Mapping[int, frozenset[int]]
 
 
 @st.composite
-def matrices(draw: st.DrawFn, most: int = 7) -> tuple[frozenset[int], int, Rows]:
+def matrices(draw: st.DrawFn, maximum: int = 7) -> tuple[frozenset[int], int, Rows]:
     """Draw nodes that are up, a coordinator among them, and the rows of the matrix. A row may lack a pair."""
-    nodes = draw(st.sets(st.integers(1, 64), min_size=1, max_size=most))
+    nodes = draw(st.sets(st.integers(1, 64), min_size=1, max_size=maximum))
     rows: dict[int, set[int]] = {node: set() for node in nodes}
     for one, other in combinations(sorted(nodes), 2):
         told_by = draw(st.sampled_from(("nobody", "one", "other", "both", "both", "both")))

@@ -39,8 +39,8 @@ def test_lease_too_short_for_a_split_vote_is_refused_with_the_shortest_valid_one
 
 
 def test_shortest_valid_lease_is_accepted() -> None:
-    least = 4 * DEFAULT.store_election_s + DEFAULT.heartbeat_s + 0.1
-    assert replace(DEFAULT, lease_s=least).problems() == ()
+    minimum = 4 * DEFAULT.store_election_s + DEFAULT.heartbeat_s + 0.1
+    assert replace(DEFAULT, lease_s=minimum).problems() == ()
 
 
 def test_suspicion_time_shorter_than_two_heartbeats_is_refused() -> None:

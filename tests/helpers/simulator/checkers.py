@@ -32,7 +32,7 @@ class Checker(MutableState):
     """For each group whose stop fails: the node that has its changes, until that node loses power."""
     rivals: frozenset[str] = frozenset()
     """Groups of which no two may run on the same node."""
-    most_copies: int = 1
+    max_copies: int = 1
     """The largest number of copies that a group ever has."""
     needless: list[str] = []
     """Descriptions of the outages that had no reason (promise 3)."""
@@ -47,7 +47,7 @@ class Checker(MutableState):
             raise Violation(f"one owner: group {group} starts at {now:.3f} s, and has not stopped on its last node")
         stored = group.partition("@")[0]
         running = sorted(own for own, on in self.active.items() if on and own.partition("@")[0] == stored)
-        if len(running) > (1 if stored in running else self.most_copies) or group not in {stored, f"{stored}@{node}"}:
+        if len(running) > (1 if stored in running else self.max_copies) or group not in {stored, f"{stored}@{node}"}:
             raise Violation(f"copies: {running} are active at {now:.3f} s, the last one on node {node}")
         beside = sorted(other for other in self.rivals if other != group and node in self.active.get(other, {}))
         if group in self.rivals and beside:

@@ -205,7 +205,7 @@ class SimCluster:
         def change(copies: int) -> None:
             self.store.execute((), [spec(copies)])
 
-        self.checker.most_copies = max(copies for _, copies in self.options.copies)
+        self.checker.max_copies = max(copies for _, copies in self.options.copies)
         for at_s, copies in self.options.copies[1:]:
             self.at(at_s, partial(change, copies))
         resource = ResourceSpec(id="g9a", name="g9a", type="sim", group="g9")

@@ -13,7 +13,7 @@ from typing import Final
 from quorate.wire.heartbeat import Frame
 from simulator.timeline import Timeline
 
-RECORDED_MOST: Final = 400
+MAX_RECORDED: Final = 400
 
 Recording = tuple[int, int, str, Frame]
 """A recorded datagram: its sender, its receiver, its network, and the datagram itself."""
@@ -31,7 +31,7 @@ class NetworkAttacker:
         self._timeline = timeline
         self._heartbeat_s = heartbeat_s
         self._deliver = deliver
-        self._first_contacts: deque[Recording] = deque(maxlen=RECORDED_MOST)
+        self._first_contacts: deque[Recording] = deque(maxlen=MAX_RECORDED)
         """Recorded datagrams whose sender did not know its receiver's session yet, which are the most useful for an
         attacker."""
         self._delayed: dict[tuple[int, str], list[Recording]] = {}

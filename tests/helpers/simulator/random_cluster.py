@@ -84,7 +84,7 @@ def draw(
     quiet = chance.uniform(16.0, 28.0)
     faults: list[Fault] = []
     chaos = 0.0 if calm else chance.choice((0.0, 0.0, 0.1, 0.3))
-    least = 0.0
+    minimum = 0.0
     more = random.Random(f"suspension {seed}")
     has_silences, changes_lease = more.random() < SILENCES, more.random() < LEASE_CHANGES
     if changes_lease and calm:
@@ -102,7 +102,7 @@ def draw(
     else:
         faults = any_faults(chance, count, quiet, timings)
     if kind >= INTERRUPTED:
-        chaos, least = 0.7, 0.5
+        chaos, minimum = 0.7, 0.5
         faults += interrupted_joins(chance, count, quiet, timings)
     if has_silences and not calm:
         faults += silences_and_cuts(more, count, quiet, timings)
@@ -126,8 +126,8 @@ def draw(
         channel_delay_s=chance.choice((0.0005, 0.002, 0.02)),
         chaos=Chaos(
             loss=chance.choice((0.0, 0.0, 0.02, 0.1)),
-            answer_lost=chaos * chance.uniform(least, 1.0),
-            executed_late=chaos * chance.uniform(least, 1.0),
+            answer_lost=chaos * chance.uniform(minimum, 1.0),
+            executed_late=chaos * chance.uniform(minimum, 1.0),
             ending_slow=chance.choice((0.0, 0.2)),
             ending_fails=chance.choice((0.0, 0.2)),
             thaw_late=0.0 if calm else more.choice((0.0, 0.3)),

@@ -32,9 +32,9 @@ from simulator.service_process import SimService
 
 T = TypeVar("T")
 RESTART_S = 0.3
-START_LEAST_S, START_MOST_S = 0.03, 0.12
+MIN_START_S, MAX_START_S = 0.03, 0.12
 """The shortest and the longest time that a member needs to start from its data. Measured times were 0.05 to 0.1 s."""
-STEPS_MOST = 8
+MAX_STEPS = 8
 
 
 class SimStorageProcess:
@@ -113,7 +113,7 @@ class SimStorageProcess:
         if keeping is None:
             return
         self._take_order(keeping)
-        for _ in range(STEPS_MOST):
+        for _ in range(MAX_STEPS):
             now = machine.clock()
             action = keeping.step(now, machine.lease_until)
             match action:
@@ -140,7 +140,7 @@ class SimStorageProcess:
         self._step_after(min(keeping.deadline(machine.clock()) - machine.clock(), self._options.timings.heartbeat_s))
 
     def _start_member(self, generation: int) -> None:
-        delay = self._timeline.chance.uniform(START_LEAST_S, START_MOST_S)
+        delay = self._timeline.chance.uniform(MIN_START_S, MAX_START_S)
         self._machine.after(delay, lambda: self._has_started(generation))
 
     def _has_started(self, generation: int) -> None:

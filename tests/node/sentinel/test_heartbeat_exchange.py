@@ -32,7 +32,7 @@ class Exchange:
     sent: list[tuple[float, int, Frame]] = field(default_factory=list)
     """Every datagram, with its time and its sender."""
     reports: list[tuple[int, Report]] = field(default_factory=list)
-    least_left_s: float = 1e9
+    min_left_s: float = 1e9
     """The shortest time that was left of any lease."""
 
     def __post_init__(self) -> None:
@@ -64,7 +64,7 @@ class Exchange:
         """Let the sentinels work for this number of heartbeat intervals, and forget what they sent before."""
         self.sent.clear()
         self.reports.clear()
-        self.least_left_s = 1e9
+        self.min_left_s = 1e9
         end = self.now + intervals * self.timings.heartbeat_s
         arrivals: list[tuple[float, int, str, Frame]] = []
         while True:
@@ -90,9 +90,7 @@ class Exchange:
                 loop.lease.progress(self.now)
                 if loop.deadline() <= self.now:
                     loop.tick(self.now)
-            self.least_left_s = min(
-                self.least_left_s, *(one.lease.lease_until - self.now for one in self.loops.values())
-            )
+            self.min_left_s = min(self.min_left_s, *(one.lease.lease_until - self.now for one in self.loops.values()))
 
     def acknowledgements(self) -> int:
         """Return the number of datagrams that only acknowledge a heartbeat."""
@@ -106,7 +104,7 @@ def test_healthy_nodes_renew_their_leases_with_nothing_but_heartbeats(profile: s
     exchange.run(16)
     assert exchange.acknowledgements() == 0
     assert len(exchange.sent) == pytest.approx(16 * 3 * 2 * len(NETWORKS) * 9 / 8, abs=3 * 2 * 2 * 3)
-    assert exchange.least_left_s > exchange.timings.renew_margin_s
+    assert exchange.min_left_s > exchange.timings.renew_margin_s
     assert exchange.reports == [], "the service needs no report while nothing changes"
 
 
@@ -130,7 +128,7 @@ def test_missing_acknowledgement_comes_at_once_with_the_next_heartbeat() -> None
     exchange.carries = lambda frame, to, now: None if to == 1 and now < lost_until else frame
     exchange.run(3)
     assert exchange.acknowledgements() > 0
-    assert exchange.least_left_s > exchange.timings.renew_margin_s
+    assert exchange.min_left_s > exchange.timings.renew_margin_s
     exchange.run(5)
     exchange.run(5)
     assert exchange.acknowledgements() == 0
@@ -162,7 +160,7 @@ def test_node_of_the_previous_release_still_gets_and_sends_acknowledgements(prev
     exchange = Exchange(PROFILES["default"], without_bits)
     exchange.run(10)
     exchange.run(10)
-    assert exchange.least_left_s > exchange.timings.renew_margin_s
+    assert exchange.min_left_s > exchange.timings.renew_margin_s
     assert exchange.acknowledgements() > 0
 
 
@@ -206,7 +204,7 @@ def test_pair_rests_only_if_both_nodes_want_that_and_always_counts_as_heard(
     for _ in range(40):
         exchange.run(1)
         sent += sum(node == 2 and one.envelope.to_session == 3 and not one.large for _, node, one in exchange.sent)
-        assert exchange.least_left_s > exchange.timings.renew_margin_s
+        assert exchange.min_left_s > exchange.timings.renew_margin_s
         for node, loop in exchange.loops.items():
             assert (len(loop.links.heard(exchange.now)), lost_paths(exchange, node)) == (2, frozenset())
     assert sent // len(NETWORKS) in rounds

@@ -19,7 +19,7 @@ from quorate.model.quorum.witness_host import WitnessStatus
 
 TIMEOUT_S: Final = 1.0
 """Timeout for each of a request's three round trips. It exceeds the `connect_limit_s` of every profile."""
-MOST_BYTES: Final = 1 << 20
+MAX_BYTES: Final = 1 << 20
 
 
 class _PeerMember(msgspec.Struct, frozen=True, kw_only=True):
@@ -90,7 +90,7 @@ class Peers:
         from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
         request = HttpRequest(
-            "GET", url, timeout_s=3 * TIMEOUT_S, connect_s=TIMEOUT_S, silence_s=TIMEOUT_S, most_bytes=MOST_BYTES
+            "GET", url, timeout_s=3 * TIMEOUT_S, connect_s=TIMEOUT_S, silence_s=TIMEOUT_S, max_bytes=MAX_BYTES
         )
         try:
             answer = await self._client.send(request)

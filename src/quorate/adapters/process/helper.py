@@ -85,8 +85,8 @@ def main() -> None:
 
 def _leave_limits_of_host() -> None:
     """Lift the resource host's rlimit and cgroup limits, so that programs do not inherit them."""
-    _, most = resource.getrlimit(resource.RLIMIT_DATA)
-    resource.setrlimit(resource.RLIMIT_DATA, (most, most))
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_DATA)
+    resource.setrlimit(resource.RLIMIT_DATA, (hard_limit, hard_limit))
     if procs_file := os.environ.get(GROUP_VARIABLE):
         with contextlib.suppress(OSError):
             Path(procs_file).write_text("0")

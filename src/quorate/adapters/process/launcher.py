@@ -45,7 +45,7 @@ OPENINGS: Final = 4
 If hundreds of programs start together, the first ones then run early instead of all becoming ready at the end."""
 SPARE_KEPT_S: Final = 30.0
 """Seconds after which an unused spare sandbox is discarded."""
-SPARES_MOST: Final = 200
+MAX_SPARES: Final = 200
 """Maximum number of spare sandboxes. Each takes about 2 MB of memory."""
 CALL_OUTPUT_LIMIT_BYTES: Final = 100_000
 """Maximum output that `Launcher.call` returns. The rest is dropped."""
@@ -198,7 +198,7 @@ class Launcher:
 
     def prepare(self, resource: str) -> None:
         """Pre-create a spare sandbox, to speed up an expected start of this resource."""
-        if resource in self._spares or len(self._spares) >= SPARES_MOST:
+        if resource in self._spares or len(self._spares) >= MAX_SPARES:
             return
         spare = self._spares[resource] = start_task(self._open(), f"spare sandbox for {resource}", raises=Exception)
 

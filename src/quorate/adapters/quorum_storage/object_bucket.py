@@ -178,7 +178,7 @@ class Bucket:
         known = getproxies()  # obstore uses the proxy of the environment, so this request must too
         proxy = Proxy(known.get(urlsplit(url).scheme, ""), known.get("no", "")).url_for(url)
         with contextlib.closing(BlockingHttpClient(opened.context or True, proxy=proxy)) as http:
-            status = http.send(HttpRequest("DELETE", url, timeout_s=self._timeout_s, most_bytes=0, cuts=True)).status
+            status = http.send(HttpRequest("DELETE", url, timeout_s=self._timeout_s, max_bytes=0, cuts=True)).status
         if status in {401, 403}:
             raise BucketDenied(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
         if status >= 300 and status != 404:

@@ -19,7 +19,7 @@ DISABLED: Final = Path("/run/quorate/disabled-paths")
 """Directory with a marker file for each path that Quorate has disabled."""
 
 _LENGTH: Final = struct.Struct("N")
-_MOST_BYTES: Final = 200
+_MAX_BYTES: Final = 200
 
 
 class Multipathd:
@@ -54,6 +54,6 @@ class Multipathd:
             link.sendall(_LENGTH.pack(len(command) + 1) + command.encode() + b"\0")
             with link.makefile("rb") as stream:
                 length = int.from_bytes(stream.read(_LENGTH.size), sys.byteorder)
-                answer = stream.read(min(length, _MOST_BYTES)).rstrip(b"\0\n")
+                answer = stream.read(min(length, _MAX_BYTES)).rstrip(b"\0\n")
         if answer != b"ok":
             raise OSError(errno.EIO, f"multipathd has refused to {command}: {answer.decode(errors='replace')!r}")

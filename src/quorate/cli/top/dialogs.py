@@ -25,7 +25,7 @@ from quorate.schema.changes import ChangeResponse
 
 R = TypeVar("R")
 
-MOST_COLUMNS: Final = 120
+MAX_COLUMNS: Final = 120
 """The width of the largest dialog."""
 EDGE_COLUMNS: Final = 8
 """The part of a dialog's width that borders, spaces and the scrollbar need."""
@@ -75,7 +75,7 @@ class TextDialog(Dialog[None]):
         with Vertical(classes="dialog") as box:
             box.border_title, box.border_subtitle = Content(self._title), Content("Esc: close")
             with VerticalScroll():
-                yield Static(Content(wrapped(self._text, min(self.app.size.width, MOST_COLUMNS) - EDGE_COLUMNS)))
+                yield Static(Content(wrapped(self._text, min(self.app.size.width, MAX_COLUMNS) - EDGE_COLUMNS)))
 
     def action_close(self) -> None:
         """Close the dialog."""
@@ -244,7 +244,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
             return
         self._seen = answer.preview.digest
         parts = [Content.assemble((notice, "bold $warning"))] if notice else []
-        width = min(self.app.size.width, MOST_COLUMNS) - EDGE_COLUMNS
+        width = min(self.app.size.width, MAX_COLUMNS) - EDGE_COLUMNS
         parts += [_consequences(consequences(answer.preview), width), *map(problem_lines, answer.warnings)]
         self.query_one("#consequences", Static).update(Content("\n").join(parts))
         self.query_one("#apply").disabled = False

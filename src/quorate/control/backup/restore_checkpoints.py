@@ -75,8 +75,8 @@ async def _put(
         put = Put(keys.checkpoint_chunk(spec.id, point.id, slot, number), chunk)
         if not (await context.store.commit(guards, [put], timeout_s=WRITE_TIMEOUT_S)).succeeded:
             raise Refused([error("restore_unfinished", where=spec.name)])
-    most = max(state.chunks, there.record.most if there is not None else 0)
-    made = replace(state, slot=slot, begun_chunks=most, problem="", node=0)
+    maximum = max(state.chunks, there.record.max_chunks if there is not None else 0)
+    made = replace(state, slot=slot, begun_chunks=maximum, problem="", node=0)
     state_guards = with_damaged_revisions(view, (guard(key, there),))
     done = await context.store.commit((*guards, *state_guards), [Put(key, encode(made))], timeout_s=WRITE_TIMEOUT_S)
     if not done.succeeded:

@@ -17,7 +17,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_problems, name_taken, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, as_of, utc_text
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
-from quorate.core.alerts import MOST_TRIES, including
+from quorate.core.alerts import MAX_TRIES, including
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.versions import level_problems
 from quorate.core.reasons import node_name
@@ -113,14 +113,14 @@ def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list
 def _monitor_problems(receiver: AlertReceiver) -> list[Problem]:
     if not receiver.alive_every_s:
         return []
-    found, (least, most) = list[Problem](), ALIVE_RANGE_S
+    found, (minimum, maximum) = list[Problem](), ALIVE_RANGE_S
     if receiver.way != "webhook":
         found.append(error("alive_needs_webhook", where="alive_every_s"))
     if receiver.kinds or receiver.severity != "warning":
         found.append(error("alive_with_filters", where="kinds" if receiver.kinds else "severity"))
-    if not least <= receiver.alive_every_s <= most:
+    if not minimum <= receiver.alive_every_s <= maximum:
         found.append(
-            error("alive_interval", where="alive_every_s", given=receiver.alive_every_s, least=least, most=most)
+            error("alive_interval", where="alive_every_s", given=receiver.alive_every_s, least=minimum, most=maximum)
         )
     return found
 
@@ -236,7 +236,7 @@ def _delivery(view: ClusterView, name: str, told: Delivery) -> AlertDelivery:
     known = view.alert_receivers.get(name)
     return AlertDelivery(
         receiver=known.record.name if known is not None else name,
-        result="sent" if not told.tries else "given_up" if told.tries >= MOST_TRIES else "waiting",
+        result="sent" if not told.tries else "given_up" if told.tries >= MAX_TRIES else "waiting",
         problem=told.problem,
     )
 

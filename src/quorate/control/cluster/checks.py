@@ -19,9 +19,9 @@ from quorate.model.records import guard
 from quorate.model.resources.health_check import CommandCheck
 from quorate.schema.checks import CheckChange, CheckList, CheckOnNode, CheckSettings, CheckView, NewCheck
 
-MOST_CHECKS: Final = 64
-MOST_TARGETS: Final = 16
-MOST_CHARACTERS: Final = 1000
+MAX_CHECKS: Final = 64
+MAX_TARGETS: Final = 16
+MAX_CHARACTERS: Final = 1000
 
 
 def settings_of(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any]:
@@ -35,8 +35,8 @@ def create_check(view: ClusterView, request: NewCheck, change_context: ChangeCon
     problems = check_problems(spec)
     if spec.name.casefold() in view.checks:
         problems.append(name_taken("check", spec.name, "name"))
-    elif len(view.checks) >= MOST_CHECKS:
-        problems.append(error("too_many_checks", where="name", most=MOST_CHECKS))
+    elif len(view.checks) >= MAX_CHECKS:
+        problems.append(error("too_many_checks", where="name", most=MAX_CHECKS))
     if problems:
         raise Refused(problems)
     key = keys.SPEC_CHECK + spec.name.casefold()
@@ -49,26 +49,24 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
     found = name_problems(spec.name, "name")
     if " " in spec.name:
         found = [error("check_name_form", where="name", name=quoted(spec.name))]
-    if not 0 < len(spec.targets) <= MOST_TARGETS:
-        found.append(error("check_target_count", where="targets", most=MOST_TARGETS))
-    targets = {
-        text: read_target(text) if len(text) <= MOST_CHARACTERS else None for text in spec.targets[:MOST_TARGETS]
-    }
+    if not 0 < len(spec.targets) <= MAX_TARGETS:
+        found.append(error("check_target_count", where="targets", most=MAX_TARGETS))
+    targets = {text: read_target(text) if len(text) <= MAX_CHARACTERS else None for text in spec.targets[:MAX_TARGETS]}
     found += [
         error("check_target_form", where="targets", target=quoted(text)) for text, one in targets.items() if not one
     ]
     if not spec.user and any(isinstance(one, CommandCheck) for one in targets.values()):
         found.append(error("check_command_user", where="user"))
     found += [
-        error("check_number_range", where=name, setting=name, least=least, most=most)
-        for name, (least, most) in RANGES.items()
-        if not least <= getattr(spec, name) <= most
+        error("check_number_range", where=name, setting=name, least=minimum, most=maximum)
+        for name, (minimum, maximum) in RANGES.items()
+        if not minimum <= getattr(spec, name) <= maximum
     ]
     texts = {"user": spec.user, "description": spec.description, "managed_by": spec.managed_by}
     return found + [
-        error("check_text_form", where=name, setting=name, most=MOST_CHARACTERS)
+        error("check_text_form", where=name, setting=name, most=MAX_CHARACTERS)
         for name, text in texts.items()
-        if len(text) > MOST_CHARACTERS or not text.isprintable()
+        if len(text) > MAX_CHARACTERS or not text.isprintable()
     ]
 
 

@@ -100,11 +100,11 @@ def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
     if not request.plugs:
         problems.append(error("fence_without_nodes", where="plugs"))
     problems += _parameter_problems(request)
-    for field, (least, most) in RANGES.items():
+    for field, (minimum, maximum) in RANGES.items():
         number: int = getattr(request, field)
-        if not least <= number <= most:
+        if not minimum <= number <= maximum:
             problems.append(
-                error("fence_out_of_range", where=field, setting=field, value=number, least=least, most=most)
+                error("fence_out_of_range", where=field, setting=field, value=number, least=minimum, most=maximum)
             )
     return problems
 

@@ -33,9 +33,9 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
     cluster = replace(cluster, settled_profile="")
     profile = PROFILES[cluster.profile]
     if cluster.lease_ms and in_force(cluster.profile, lease_ms=cluster.lease_ms).problems():
-        least_ms = round(1000 * max(profile.shortest_lease_s, profile.suspicion_s + 0.001))
+        min_ms = round(1000 * max(profile.shortest_lease_s, profile.suspicion_s + 0.001))
         where, value = "properties.lease_ms", cluster.lease_ms
-        return [error("lease_too_short", where=where, value=value, profile=cluster.profile, least_ms=least_ms)]
+        return [error("lease_too_short", where=where, value=value, profile=cluster.profile, least_ms=min_ms)]
     found: list[Problem] = []
     reported: set[str] = set()
     for distance in REACHES:
@@ -75,12 +75,12 @@ def _minimum_problems(cluster: ClusterSpec, distance: Reach) -> list[Problem]:
     threshold, delay_ms = settings.thresholds[distance], settings.delays_ms[distance]
     if 0 < threshold < MIN_THRESHOLD:
         name = f"{distance}_threshold"
-        where, least = f"properties.{name}", MIN_THRESHOLD
-        found.append(error("heartbeat_threshold_small", where=where, property=name, value=threshold, least=least))
+        where, minimum = f"properties.{name}", MIN_THRESHOLD
+        found.append(error("heartbeat_threshold_small", where=where, property=name, value=threshold, least=minimum))
     if 0 < delay_ms < MIN_DELAY_MS:
         name = f"{distance}_delay_ms"
-        where, least = f"properties.{name}", MIN_DELAY_MS
-        found.append(error("heartbeat_delay_small", where=where, property=name, value=delay_ms, least=least))
+        where, minimum = f"properties.{name}", MIN_DELAY_MS
+        found.append(error("heartbeat_delay_small", where=where, property=name, value=delay_ms, least=minimum))
     return found
 
 
@@ -88,13 +88,13 @@ def _timing_problem(cluster: ClusterSpec, distance: Reach) -> Problem | None:
     timings = settings_of(cluster).timings(distance)
     if not timings.problems():
         return None
-    most_ms = int((timings.lease_s - timings.shortest_lease_s + timings.heartbeat_s) * 1000 + 1e-6)
+    max_ms = int((timings.lease_s - timings.shortest_lease_s + timings.heartbeat_s) * 1000 + 1e-6)
     return error(
         "timings_impossible",
         where=f"properties.{distance}_delay_ms",
         profile=cluster.profile,
         heartbeat_ms=round(timings.heartbeat_s * 1000),
         suspicion_ms=round(timings.suspicion_s * 1000),
-        most_ms=most_ms,
+        most_ms=max_ms,
         lease_ms=round(timings.lease_s * 1000),
     )

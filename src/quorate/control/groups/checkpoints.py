@@ -149,7 +149,7 @@ def saved_data_deletions(view: ClusterView, resource: str, checkpoints: Iterable
         writes += [
             delete(keys.checkpoint_chunk(resource, known.id, slot, number))
             for slot in ("a", "b")
-            for number in range(view.checkpoints[(resource, known.id)].record.most)
+            for number in range(view.checkpoints[(resource, known.id)].record.max_chunks)
         ]
     return tuple(writes)
 

@@ -69,10 +69,10 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
 def cluster_placement_warnings(view: ClusterView, spec: ClusterSpec) -> tuple[Problem, ...]:
     """Return the warnings about the placement settings of the cluster."""
     found = _site_warnings(view, spec.preferred_site)
-    least, never = spec.minimum_preemptor_priority, spec.minimum_never_preempt_priority
-    if least > never:
+    minimum, never = spec.minimum_preemptor_priority, spec.minimum_never_preempt_priority
+    if minimum > never:
         where = "properties.minimum_preemptor_priority"
-        found.append(warning("preemption_priorities_crossed", where=where, never=never, below=least - 1))
+        found.append(warning("preemption_priorities_crossed", where=where, never=never, below=minimum - 1))
     return tuple(found)
 
 

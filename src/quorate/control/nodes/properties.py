@@ -75,14 +75,14 @@ def weight_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
     if not nodes_with_weight:
         return [error("last_weight", where=where, node=node.name)]
     settled, pending, up = view.authority.voters, view.authority.pending_voters, view.able_to_vote()
-    least: int | None = None
+    minimum: int | None = None
     for voters in (settled, settled | pending):
         left = {voter for voter in voters - {node.node} if voter not in view.nodes or voter in nodes_with_weight}
         if not left or len(left & up) < majority_of(len(left)):
             return [error("store_would_lose_majority", where=where, node=node.name)]
         further = further_losses(left, up)
-        least = further if least is None else min(least, further)
-    if least == 0 and further_losses(settled, up) > 0:
+        minimum = further if minimum is None else min(minimum, further)
+    if minimum == 0 and further_losses(settled, up) > 0:
         return [warning("no_spare_vote", where=where, node=node.name)]
     return []
 

@@ -28,7 +28,7 @@ from quorate.model.resources.resource_type import Manifest, ResourceClass, compl
 from quorate.model.shown_text import listed
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest, CheckView
 
-MOST_NAMED: Final = 5
+MAX_NAMED_NODES: Final = 5
 """The maximum number of nodes that are named in a sentence."""
 NEGATIONS: Final = {
     " there is a ": " there is no ",
@@ -114,10 +114,10 @@ def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
     if first.is_shared:
         what = next(iter(failed.values()), "") or first.words
     elif failed and first.code == PATH_SAFE:
-        nodes = listed(list(failed)) if len(failed) <= MOST_NAMED else f"{len(failed)} nodes"
+        nodes = listed(list(failed)) if len(failed) <= MAX_NAMED_NODES else f"{len(failed)} nodes"
         what = f"{first.property} is not safe on {nodes}: {'; '.join(dict.fromkeys(failed.values()))}"
     elif len({check.words for check in results.values()}) > 1:  # the nodes have their own values
-        shown = [(node, results[node]) for node in failed or results][:MOST_NAMED]
+        shown = [(node, results[node]) for node in failed or results][:MAX_NAMED_NODES]
         what = "; ".join(
             f"{check.words} on {node}"
             if check.passed
@@ -156,8 +156,8 @@ def _places(passed: Sequence[str], failed: Mapping[str, str], asked: _Asked) -> 
         return f"on all {asked.count} {asked.many}" if asked.count > 1 else f"on the only {asked.one}"
     where = f"on {len(passed)} of the {asked.count} {asked.many}"
     named = [f"{node} ({reason})" if reason else node for node, reason in failed.items()]
-    if len(named) > MOST_NAMED:
-        named = [*named[:MOST_NAMED], f"{len(named) - MOST_NAMED} more"]
+    if len(named) > MAX_NAMED_NODES:
+        named = [*named[:MAX_NAMED_NODES], f"{len(named) - MAX_NAMED_NODES} more"]
     return f"{where}, not on {listed(named)}" if named else where
 
 

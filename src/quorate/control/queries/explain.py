@@ -38,7 +38,7 @@ from quorate.schema.explanations import (
     ResourceExplanation,
 )
 
-MOST_NAMES: Final = 4
+MAX_HEADLINE_NAMES: Final = 4
 """The maximum number of nodes or groups that a headline names. Beyond that, it gives their count."""
 
 
@@ -122,7 +122,7 @@ def _group_headline(
 
 
 def _some(names: Sequence[str], noun: str) -> str:
-    return listed(names) if len(names) <= MOST_NAMES else counted(len(names), noun)
+    return listed(names) if len(names) <= MAX_HEADLINE_NAMES else counted(len(names), noun)
 
 
 def _besides(headline: str, sentences: Iterable[str]) -> tuple[str, ...]:

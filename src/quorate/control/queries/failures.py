@@ -39,7 +39,7 @@ Flag = Literal[
     "on_probation",
 ]
 """A notable condition of a resource, shown beside its state. docs/reference/resources.md describes each flag."""
-EXPLAINED_MOST: Final = 20
+MAX_EXPLAINED_GROUPS: Final = 20
 """The maximum number of unavailable groups for which the status runs `explain` to find a cause that no resource
 reports. That is slow."""
 
@@ -153,7 +153,7 @@ def outage_problems(view: ClusterView, groups: Iterable[GroupView], wall_s: floa
     """Return a problem for each group that should be online and is not, with the cause."""
     found: list[Problem] = []
     for group in groups:
-        for problem in _outage(view, group, wall_s, explains=len(found) < EXPLAINED_MOST):
+        for problem in _outage(view, group, wall_s, explains=len(found) < MAX_EXPLAINED_GROUPS):
             is_down = problem.code in {"group_failed", "group_not_online"}
             steps = steps_to_end_wait(view, view.groups[group.id].record, wall_s) if is_down else []
             found.append(replace(problem, remedy="; ".join([*steps, problem.remedy])))

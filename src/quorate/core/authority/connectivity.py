@@ -131,10 +131,10 @@ def _remedy_if_most_are_silent(
     All these nodes reach the store. The coordinator cannot tell a partition from a blocked port, so it orders no node
     to leave. It resigns only if the store shows a node that exchanges heartbeats with at least half of the others.
     """
-    best, most = 0, heard
+    best, maximum = 0, heard
     for node in sorted(up - {coordinator}):
         row = written.get(node, frozenset()) & (up - {coordinator})
         mutual = sum(1 for other in row if node in written.get(other, frozenset()))
-        if mutual > most and 2 * mutual >= len(up) - 1:
-            best, most = node, mutual
+        if mutual > maximum and 2 * mutual >= len(up) - 1:
+            best, maximum = node, mutual
     return Resign(best) if best else None

@@ -176,11 +176,11 @@ class Timings:
     def problems(self) -> tuple[str, ...]:
         """Return the reasons why these timings must not be used; empty if they may be used."""
         found: list[str] = []
-        least = self.shortest_lease_s
-        if self.lease_s < least - 1e-9:
+        minimum = self.shortest_lease_s
+        if self.lease_s < minimum - 1e-9:
             found.append(
                 f"the lease of {self.lease_s * 1000:.0f} ms is shorter than 4 x database election + heartbeat + 100 ms"
-                f" = {least * 1000:.0f} ms: two remaining nodes could stop healthy resources"
+                f" = {minimum * 1000:.0f} ms: two remaining nodes could stop healthy resources"
             )
         if self.suspicion_s < 2 * self.heartbeat_s:
             found.append("the suspicion time is shorter than two heartbeats: one lost datagram would cause a suspicion")

@@ -56,8 +56,8 @@ def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
     wait = StartOrder(view, wall_s).wait_of(group)
     if wait is None:
         return ""
-    most = f" (it waits at most {time_span(wait.until_s - wall_s)} more)" if wait.until_s is not None else ""
-    return f"{in_words(view, wait.reason)}{most}"
+    maximum = f" (it waits at most {time_span(wait.until_s - wall_s)} more)" if wait.until_s is not None else ""
+    return f"{in_words(view, wait.reason)}{maximum}"
 
 
 def decision_words(view: ClusterView, group: GroupSpec, decision: Decision, decision_time: DecisionTime) -> str:

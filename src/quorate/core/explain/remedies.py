@@ -218,10 +218,10 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         return "let the nodes vote, too: quorate quorum set node_and_disk_majority"
     if spec.model in MEMBER_MODELS and not spec.votes:
         return "wait until the quorum resource votes; if it does not, find the reason: quorate quorum show"
-    most = LIGHT_VOTERS if spec.model == "light_witness" else MAX_VOTERS
+    maximum = LIGHT_VOTERS if spec.model == "light_witness" else MAX_VOTERS
     able = [n for n, known in sorted(view.nodes.items()) if known.record.weight and not known.record.votes]
     able = [n for n in able if n != spec.lower_priority_node and view.node_intent(n).eviction is None]
-    if able and len(voters) < most:
+    if able and len(voters) < maximum:
         if failing := [n for n in able if _member_cannot_run(view, n)]:
             return f"solve the reported etcd problem of {_names(view, failing)}"
         if coming := [n for n in able if n in view.authority.up()]:

@@ -232,9 +232,9 @@ def _if_it_fails(
     elif resource.restart_action == 1:
         sentences.append("the group stays, because the restart_action of the resource allows no failover")
     if resource.restart_action and resource.retry_period_on_failure_ms != NEVER_MS:
-        first_s, most_s = retry_pause_s(resource, 0), resource.retry_period_on_failure_ms / 1000
-        first, most = time_span(first_s), time_span(most_s)
-        pauses = f"after {first}, and in the end every {most}" if first_s < most_s else f"every {most}"
+        first_s, max_s = retry_pause_s(resource, 0), resource.retry_period_on_failure_ms / 1000
+        first, maximum = time_span(first_s), time_span(max_s)
+        pauses = f"after {first}, and in the end every {maximum}" if first_s < max_s else f"every {maximum}"
         sentences.append(f"while it is down, the cluster tries again {pauses}")
     return sentences
 

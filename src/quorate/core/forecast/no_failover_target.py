@@ -131,9 +131,9 @@ class _TargetSearch:
 
     def _lowest(self, node: int) -> int:
         if node not in self.lowest:
-            view, least = self.placement_state.view, 1 << 31
+            view, minimum = self.placement_state.view, 1 << 31
             for group in self.placement_state.occupancy.load(node).hosts:
                 held = view.assignments[group].record.phase == "hold"
-                least = min(least, -1 if held else view.groups[group].record.priority)
-            self.lowest[node] = least
+                minimum = min(minimum, -1 if held else view.groups[group].record.priority)
+            self.lowest[node] = minimum
         return self.lowest[node]

@@ -116,13 +116,13 @@ def retry_pause_s(spec: ResourceSpec, before: int) -> float:
 def restart_delay_s(spec: ResourceSpec, before: int) -> float:
     """Return the delay before a restart in seconds, after `before` restarts within the restart period."""
     delay_ms = float(spec.restart_delay_ms)
-    most_ms = max(delay_ms, spec.restart_delay_limit_ms)
+    max_ms = max(delay_ms, spec.restart_delay_limit_ms)
     if not delay_ms and before:
-        delay_ms, before = min(SECOND_DELAY_MS, most_ms), before - 1
+        delay_ms, before = min(SECOND_DELAY_MS, max_ms), before - 1
     for _ in range(before if spec.restart_backoff_factor > 1 else 0):
         delay_ms *= spec.restart_backoff_factor
-        if delay_ms >= most_ms:
-            return most_ms / 1000
+        if delay_ms >= max_ms:
+            return max_ms / 1000
     return delay_ms / 1000
 
 

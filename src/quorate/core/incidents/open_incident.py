@@ -18,7 +18,7 @@ from quorate.model.shown_text import counted, listed
 
 EACH_GROUP_UP_TO = 20
 """With more groups than this, an incident's timeline has only the first and the last entry of each kind of step."""
-MOST_NAMED: Final = 3
+MAX_NAMED_GROUPS: Final = 3
 """An incident's summary names at most this many groups with the same outcome. More are only counted."""
 _OUTCOMES: Final[dict[IncidentOutcome, str]] = {
     "on_hold": "went on hold",
@@ -87,7 +87,7 @@ def _online_on(view: ClusterView, online: list[AffectedGroup]) -> str:
     by_node: dict[int, list[AffectedGroup]] = {}
     for one in online:
         by_node.setdefault(one.owner, []).append(one)
-    if len(online) > MOST_NAMED:
+    if len(online) > MAX_NAMED_GROUPS:
         return f"{_groups(online)} are online on {_nodes(view, list(by_node))}"
     (node, first), *others = by_node.items()
     return listed(
@@ -99,7 +99,7 @@ def _online_on(view: ClusterView, online: list[AffectedGroup]) -> str:
 
 
 def _groups(affected_groups: list[AffectedGroup]) -> str:
-    if len(affected_groups) > MOST_NAMED:
+    if len(affected_groups) > MAX_NAMED_GROUPS:
         return f"{len(affected_groups)} groups"
     return ("group " if len(affected_groups) == 1 else "groups ") + listed([one.name for one in affected_groups])
 

@@ -49,7 +49,7 @@ class CheckpointState(Value, frozen=True, kw_only=True):
     changes while they grow."""
 
     @property
-    def most(self) -> int:
+    def max_chunks(self) -> int:
         """Return the maximum number of chunks that either slot may contain."""
         return max(self.chunks, self.begun_chunks)
 

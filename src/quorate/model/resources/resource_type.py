@@ -29,7 +29,7 @@ from quorate.model.resources.properties import (
 NEVER_MS: Final = 0xFFFFFFFF
 """The value for an infinite timeout: all 32 bits set (behaviours 04 §1.1)."""
 
-MOST_NODES: Final = 64
+MAX_NODES: Final = 64
 """The maximum cluster size. A request with values for more nodes is rejected without checking each value."""
 
 
@@ -247,7 +247,7 @@ def check_properties(
     properties, which are also suggested for a misspelled name.
     """
     kind = manifest.name
-    nodes = min(len({node_of(key) for key in given}), MOST_NODES + 1)
+    nodes = min(len({node_of(key) for key in given}), MAX_NODES + 1)
     if too_many := too_many_given(given, len(manifest.properties) * nodes, f"resource type {kind}", where):
         return (too_many,)
     problems: list[Problem] = []

@@ -126,17 +126,17 @@ def check(raw: dict[str, object], where: str) -> Settings:
             problems.append(
                 error("setting_ill_typed", where=f"{where}: {key}", setting=key, problem=problem, example=example)
             )
-    for key, (least, most) in RANGES.items():
-        number = good.get(key, least)
-        if isinstance(number, int | float) and not least <= number <= most:
+    for key, (minimum, maximum) in RANGES.items():
+        number = good.get(key, minimum)
+        if isinstance(number, int | float) and not minimum <= number <= maximum:
             problems.append(
                 error(
                     "setting_out_of_range",
                     where=f"{where}: {key}",
                     setting=key,
                     value=number,
-                    least=least,
-                    most=most,
+                    least=minimum,
+                    most=maximum,
                 )
             )
     if good.get("log_level", "") not in {"", "debug", "info", "warning", "error"}:

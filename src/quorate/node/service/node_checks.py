@@ -16,7 +16,7 @@ from quorate.runtime.process_setup import quorate_environment
 
 TIMEOUT_S: Final = 2.0
 """Seconds after which an unresponsive check process is killed."""
-MOST_PROCESSES: Final = 4
+MAX_PROCESSES: Final = 4
 
 
 class NodeChecks:
@@ -24,7 +24,7 @@ class NodeChecks:
 
     def __init__(self, timeout_s: float = TIMEOUT_S) -> None:
         self._timeout_s = timeout_s
-        self._slots = asyncio.Semaphore(MOST_PROCESSES)
+        self._slots = asyncio.Semaphore(MAX_PROCESSES)
 
     async def answer(self, question: NodeQuestion) -> NodeAnswer | None:
         """Run the resource type's check and return its response, or None on a timeout."""

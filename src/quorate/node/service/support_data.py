@@ -65,7 +65,7 @@ JOURNAL: Final = "journal.log"
 """The sentinel's log in the systemd journal. Machines without systemd do not have it."""
 JOURNAL_ENTRIES: Final = 5000
 """The maximum number of journal entries in a part."""
-MOST_LINES: Final = 1000
+MAX_LINES: Final = 1000
 LINE_LENGTH: Final = 500
 """The limits of a resource's log, so that a node's response fits into 1 MiB."""
 _OWN_TIME: Final = re.compile(r"^\d{4}-\d\d-\d\dT[\d:.]+Z ")
@@ -113,12 +113,12 @@ class _Reader(LocalValue):
     _secret_keys: SecretKeys
 
     def resource_log(self, request: ResourceLogRequest, resource: ResourceSpec) -> ResourceLog:
-        most = min(max(request.limit, 1), MOST_LINES)
-        found = list(itertools.islice(_logged_lines(self._paths.log, request), most))
+        maximum = min(max(request.limit, 1), MAX_LINES)
+        found = list(itertools.islice(_logged_lines(self._paths.log, request), maximum))
         if unit := unit_of(resource.type):
-            entries = _journal(unit, most, f"--since=@{(max(request.after_us, 0) + 1) / 1_000_000:.6f}")
+            entries = _journal(unit, maximum, f"--since=@{(max(request.after_us, 0) + 1) / 1_000_000:.6f}")
             found += (LogLine(at_us=at_us, text=text) for at_us, text in entries)
-        newest = sorted(found, key=lambda line: line.at_us)[-most:]
+        newest = sorted(found, key=lambda line: line.at_us)[-maximum:]
         hidden = self._mask_of([resource] if newest else [])
         shown = (replace(line, text=without_secrets(line.text, hidden)[:LINE_LENGTH]) for line in newest)
         return ResourceLog(lines=tuple(shown))
@@ -205,21 +205,21 @@ def _logged_lines(directory: Path, request: ResourceLogRequest) -> Iterator[LogL
             yield found
 
 
-def _own_journal(end_us: int, most: int) -> list[tuple[int, str]]:
+def _own_journal(end_us: int, maximum: int) -> list[tuple[int, str]]:
     """Return the newest entries of this node's unit from before a time, as lines that begin with their times."""
     found = list[tuple[int, str]]()
-    for at_us, text in _journal("quorate", most, f"--until=@{(end_us - 1) / 1_000_000:.6f}"):
+    for at_us, text in _journal("quorate", maximum, f"--until=@{(end_us - 1) / 1_000_000:.6f}"):
         stamp = datetime.fromtimestamp(at_us / 1_000_000, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         found.append((at_us, f"{stamp} {_OWN_TIME.sub('', text)}\n"))
     return found
 
 
-def _journal(unit: str, most: int, period: str) -> list[tuple[int, str]]:
+def _journal(unit: str, maximum: int, period: str) -> list[tuple[int, str]]:
     """Return the newest entries of a unit, the oldest first. Times are microseconds since 1970.
 
     `period` is an option of journalctl. The result is empty on a machine without systemd.
     """
-    words = ("journalctl", f"--unit={unit}", "--quiet", "--output=json", "--reverse", f"--lines={most}", period)
+    words = ("journalctl", f"--unit={unit}", "--quiet", "--output=json", "--reverse", f"--lines={maximum}", period)
     found = list[tuple[int, str]]()
     for line in _output(words).splitlines():
         if line.startswith("{"):  # other lines are problems of journalctl
@@ -233,7 +233,7 @@ def _journal(unit: str, most: int, period: str) -> list[tuple[int, str]]:
 
 def _output(words: tuple[str, ...]) -> str:
     try:
-        ended = ChildProgram(words, timeout_s=PROGRAM_TIMEOUT_S, most_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
+        ended = ChildProgram(words, timeout_s=PROGRAM_TIMEOUT_S, max_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
     except OSError as problem:
         return f"{words[0]}: {problem}\n"
     if ended.status is None:

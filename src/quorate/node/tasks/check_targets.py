@@ -21,7 +21,7 @@ from quorate.runtime.process_setup import fixed_environment
 from quorate.runtime.service_checks import connect_to, failure_reason, request_from
 from quorate.runtime.tasks import start_task
 
-MOST_CHARACTERS: Final = 300
+MAX_CHARACTERS: Final = 300
 
 
 class CheckTargets:
@@ -45,7 +45,7 @@ class CheckTargets:
                 task.cancel()
             await asyncio.wait(tasks)
         text = "; ".join(f"{target}: {task.result()}" for target, task in zip(self._spec.targets, tasks, strict=True))
-        return "".join(one if one.isprintable() else " " for one in text[:MOST_CHARACTERS])
+        return "".join(one if one.isprintable() else " " for one in text[:MAX_CHARACTERS])
 
     async def _problem(self, text: str) -> str:
         try:
@@ -103,7 +103,7 @@ def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) ->
     ended = ChildProgram(
         arguments,
         timeout_s=timeout_s,
-        most_bytes=MOST_CHARACTERS,
+        max_bytes=MAX_CHARACTERS,
         keeps_end=True,
         errors="in output",
         environment=fixed_environment(account),

@@ -106,7 +106,7 @@ class CheckpointWriter:
 
         if len(chunks) > 1:
             previous = await self._note(
-                resource, own, previous, replace(before, begun_chunks=max(before.most, len(chunks)))
+                resource, own, previous, replace(before, begun_chunks=max(before.max_chunks, len(chunks)))
             )
             if previous is None:
                 return None
@@ -114,7 +114,7 @@ class CheckpointWriter:
             for number in range(1, len(chunks)):
                 if not (await self._store.commit(guards, [put(number)], timeout_s=WRITE_TIMEOUT_S)).succeeded:
                     return None
-        state = replace(wanted, slot=slot, chunks=len(chunks), size_bytes=len(content), begun_chunks=before.most)
+        state = replace(wanted, slot=slot, chunks=len(chunks), size_bytes=len(content), begun_chunks=before.max_chunks)
         deletions = [Delete(keys.checkpoint_chunk(resource, own, before.slot, n)) for n in range(before.chunks)]
         return await self._commit(resource, own, previous, state, [put(0), *deletions])
 

@@ -56,7 +56,7 @@ RELEASE_TIMEOUT_S: Final = 5.0
 """The timeout for the device to become free after the last unmount."""
 KILL_ROUNDS: Final = 3
 """How many times one stop kills processes that hold a hidden reference. Their user can start new ones."""
-MOST_NAMED: Final = 3
+MAX_NAMED: Final = 3
 """The maximum number of processes that the message of a failed stop names."""
 
 
@@ -407,8 +407,8 @@ def _holding(path: str) -> FileSystemHolding | NetworkFileSystemHolding:
 def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
     """Return a message that says what keeps a file system busy, and the remedy."""
     if found := hidden_holders.suspects(path, number):
-        more = f", and {len(found) - MOST_NAMED} more" if found[MOST_NAMED:] else ""
-        return f"{path} is still in use: {', '.join(found[:MOST_NAMED])}{more}; stop each such process on this node"
+        more = f", and {len(found) - MAX_NAMED} more" if found[MAX_NAMED:] else ""
+        return f"{path} is still in use: {', '.join(found[:MAX_NAMED])}{more}; stop each such process on this node"
     places = ", ".join(str(mount.point) for mount in with_inner_mounts(mounts)) or "not by a mount of this node"
     return f"{path} is still in use: {places}; no process was found. If this lasts, restart the machine"
 

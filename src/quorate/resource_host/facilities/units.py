@@ -210,7 +210,7 @@ async def _last_words(unit: str, since_s: float) -> str:
     """Return the unit's last journal lines since a wall-clock time, as a suffix for an error message."""
     words = ("journalctl", f"_SYSTEMD_UNIT={unit}", f"--since=@{since_s:.6f}", "--lines=2", "--output=cat", "--quiet")
     with contextlib.suppress(OSError):
-        ended = await ChildProgram(words, timeout_s=JOURNAL_TIMEOUT_S, most_bytes=400, keeps_end=True).run()
+        ended = await ChildProgram(words, timeout_s=JOURNAL_TIMEOUT_S, max_bytes=400, keeps_end=True).run()
         if lines := ended.output.decode(errors="replace").splitlines():
             return f"; it printed: {' / '.join(lines)}"
     return ""

@@ -20,7 +20,7 @@ UNWIND_TIMEOUT_S: Final = 0.05
 It must be short, because the time for stopping resources (G) is only 100 ms in the profile `fast`."""
 TERMINATE_AGAIN_S: Final = 0.25
 """The delay before a `terminate` that raised an exception is retried."""
-FAILURES_MOST: Final = 4
+MAX_FAILURES: Final = 4
 """If `terminate` fails this many times, the resource counts as unable to stop.
 
 Its programs and addresses are then removed by force, or the failure is reported."""
@@ -58,11 +58,11 @@ class TypeEnd:
         failures = 0
         while not await self._ends(cancelled):
             failures += 1
-            if failures >= FAILURES_MOST and may_force() and await self._has_ended_by_force():
+            if failures >= MAX_FAILURES and may_force() and await self._has_ended_by_force():
                 return
-            if failures >= FAILURES_MOST:
+            if failures >= MAX_FAILURES:
                 on_failure(self._problem)
-            await asyncio.sleep(TERMINATE_AGAIN_S if failures < FAILURES_MOST else STOP_FAILED_AGAIN_S)
+            await asyncio.sleep(TERMINATE_AGAIN_S if failures < MAX_FAILURES else STOP_FAILED_AGAIN_S)
 
     async def _ends(self, cancelled: list[asyncio.Task[Any]]) -> bool:
         """Call the type's `terminate`. Return True if all of the resource's programs and addresses are gone.

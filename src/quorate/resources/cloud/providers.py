@@ -67,7 +67,7 @@ class Provider(ABC):
 
     async def _metadata(self, path: str, headers: Mapping[str, str], method: str = "GET") -> str:
         url = f"{self._settings.metadata_url.rstrip('/')}/{path}"
-        request = HttpRequest(method, url, headers=headers, timeout_s=METADATA_TIMEOUT_S, most_bytes=10_000)
+        request = HttpRequest(method, url, headers=headers, timeout_s=METADATA_TIMEOUT_S, max_bytes=10_000)
 
         def send() -> str:
             with contextlib.closing(DirectHttpClient(None)) as client:

@@ -77,9 +77,9 @@ REFUSES_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
 REPLICATION: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
 """The parameter that makes each of these agents expect replicas on other nodes."""
 
-MOST_REASONS: Final = 3
+MAX_REASONS: Final = 3
 """The maximum number of exit reasons in a message. The first often gives the cause, and the last the effect."""
-MOST_LOGGED_LINES: Final = 30
+MAX_LOGGED_LINES: Final = 30
 """How many output lines of a failed action are written to the node's log."""
 _REASON: Final = "ocf-exit-reason:"
 _LOG_PREFIX: Final = re.compile(r"[A-Z][a-z]{2} [ 0-9]\d \d\d:\d\d:\d\d [A-Z]+: ")
@@ -272,7 +272,7 @@ class OcfAgent(SandboxedService):
         end = await wait_with_progress(self.context, doing, self._run(words, environment, timeout_ms))
         if end.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
             # The failure message has only the last lines, but the cause is often in an earlier one.
-            for line in [line for line in end.output.splitlines() if line.strip()][-MOST_LOGGED_LINES:]:
+            for line in [line for line in end.output.splitlines() if line.strip()][-MAX_LOGGED_LINES:]:
                 self.context.log(f"{action}: {line}", level="warning")
         if end.exit_code is None and end.signal is None:
             limit = f"{LIMITS[action]}={timeout_ms}" if action in LIMITS else f"{timeout_ms} ms"
@@ -394,7 +394,7 @@ def failure_text(action: str, end: CallEnd) -> str:
     """Describe a failed action, including the agent's exit reasons."""
     lines = [_LOG_PREFIX.sub("", line.strip()) for line in end.output.splitlines() if line.strip()]
     reasons = [line.removeprefix(_REASON) for line in lines if line.startswith(_REASON)]
-    words = "; ".join(dict.fromkeys(reasons[-MOST_REASONS:] or lines[-1:]))
+    words = "; ".join(dict.fromkeys(reasons[-MAX_REASONS:] or lines[-1:]))
     return f"the agent {end.words} when it was called with {action}" + (f": {words}" if words else "")
 
 

@@ -18,7 +18,7 @@ from xml.etree import ElementTree as ET
 
 from quorate.files.path_rights import change_problem
 from quorate.model.base import LocalValue
-from quorate.runtime.child_programs import MOST_BYTES, ChildProgram
+from quorate.runtime.child_programs import MAX_BYTES, ChildProgram
 
 ROOT: Final = Path("/usr/lib/ocf")
 ANSWER_LIMIT_S: Final = 10.0
@@ -101,7 +101,7 @@ def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadat
 
 def read_metadata(text: bytes, place: str) -> AgentMetadata:
     """Parse the output of `meta-data`. Raises AgentUnusable, in which `place` names the agent."""
-    if len(text) > MOST_BYTES or b"<!ENTITY" in text:
+    if len(text) > MAX_BYTES or b"<!ENTITY" in text:
         raise AgentUnusable(f"the metadata of {place} are too large, or define entities")
     try:
         root = ET.fromstring(text.strip())  # noqa: S314 - entities are refused, and root has written the agent

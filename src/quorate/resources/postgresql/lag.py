@@ -9,7 +9,7 @@ from typing import Final
 from quorate.model.resources.replication import Lag
 from quorate.resources.postgresql.positions import LogState
 
-MOST_SAMPLES: Final = 2000
+MAX_SAMPLES: Final = 2000
 CONNECT_S: Final = 10.0
 """A standby counts as stalled if it has neither held a connection nor replayed WAL for this long."""
 APPLY_S: Final = 45.0
@@ -33,8 +33,8 @@ class Lags:
         self._applied.update(applied)
         if not self._samples or self._samples[-1][0] < end:
             self._samples.append((end, now_s))
-        if len(self._samples) > MOST_SAMPLES:  # old samples need less resolution
-            del self._samples[1 : MOST_SAMPLES // 2 : 2]
+        if len(self._samples) > MAX_SAMPLES:  # old samples need less resolution
+            del self._samples[1 : MAX_SAMPLES // 2 : 2]
         self.of = {node: self._lag(place, end, now_s) for node, place in self._applied.items()}
 
     def _lag(self, applied: int, end: int, now_s: float) -> Lag:

@@ -37,7 +37,7 @@ _REPLACED: Final = {
 }
 """Keeps the dry run from using the real server's memory, port and log files. The configured values of these settings
 are still checked."""
-_LEAST: Final = {"max_wal_senders": 10, "max_replication_slots": 10, "superuser_reserved_connections": 3}
+_MINIMUMS: Final = {"max_wal_senders": 10, "max_replication_slots": 10, "superuser_reserved_connections": 3}
 """The minimum values, which are PostgreSQL's defaults. With `max_wal_senders=0`, commits would not even wait."""
 _SHIFTS: Final = {"": 13, "kB": 10, "MB": 20, "GB": 30, "TB": 40}
 _PASSED: Final = "required WAL directory"
@@ -67,9 +67,9 @@ def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], di
 def known_fault(settings: Settings) -> str:
     """Return the errors that a dry run cannot find, because they show only with standbys or real memory use."""
     given, faults = {name.lower(): value for name, value in settings.given.items()}, list[str]()
-    for name, least in _LEAST.items():
-        if name in given and not (given[name].isdecimal() and int(given[name]) >= least):
-            faults.append(f"{name} must be at least {least}, because the cluster and its replicas need that")
+    for name, minimum in _MINIMUMS.items():
+        if name in given and not (given[name].isdecimal() and int(given[name]) >= minimum):
+            faults.append(f"{name} must be at least {minimum}, because the cluster and its replicas need that")
     if size := re.fullmatch(r"(\d+) *(|kB|MB|GB|TB)", given.get("shared_buffers", "")):
         memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
         if int(size[1]) << _SHIFTS[size[2]] >= memory:

@@ -79,14 +79,14 @@ class DiskStandby(DiskReplica):
         self._is_rebuilt, self._pair = True, None
 
     async def _wait_for_copy(self, primary: Replica) -> None:
-        waited_s, most_bytes = 0.0, 1
+        waited_s, max_bytes = 0.0, 1
         while (status := self.device.status()) is None or not status.is_in_sync:
             if status is not None and not status.has_disk:
                 raise ResourceFailed("its disk has failed during the resync; repair or replace it")
             if status is not None and status.is_connected:
-                waited_s, most_bytes = 0.0, max(most_bytes, status.differing_bytes)
-                percent = 100 * (most_bytes - status.differing_bytes) // most_bytes
-                self._progress = f"{percent} % of {size_text(most_bytes)}"
+                waited_s, max_bytes = 0.0, max(max_bytes, status.differing_bytes)
+                percent = 100 * (max_bytes - status.differing_bytes) // max_bytes
+                self._progress = f"{percent} % of {size_text(max_bytes)}"
                 report_waiting(self.context, "copying")  # DRBD itself drops an unresponsive peer
             elif (waited_s := waited_s + COPY_LOOK_S) > COPY_BEGINS_S:
                 raise ResourceFailed(self._why_not_connected(primary))

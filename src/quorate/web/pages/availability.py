@@ -6,7 +6,7 @@ from quorate.model.base import LocalValue
 from quorate.model.shown_text import capitalized, counted, readable
 from quorate.output.availability import duration, percent, total
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView
-from quorate.web.pages.long_lists import MOST_ROWS
+from quorate.web.pages.long_lists import MAX_ROWS
 
 
 class GroupMonth(LocalValue):
@@ -42,7 +42,7 @@ def availability_page(found: AvailabilityList, now: str, text: str, after: str) 
     """
     wanted = [one for one in found.groups if text.casefold() in one.group.casefold()]
     begin = next((number for number, one in enumerate(wanted, 1) if one.group == after), 0)
-    page = wanted[begin : begin + MOST_ROWS]
+    page = wanted[begin : begin + MAX_ROWS]
     interrupted = sum(one.interrupted_s > 0 for one in found.groups)
     return AvailabilityPage(
         month=found.month,
@@ -50,7 +50,7 @@ def availability_page(found: AvailabilityList, now: str, text: str, after: str) 
         following=_neighbour(found.month, 1) if found.month < now else "",
         summary=f"{counted(interrupted, 'group')} {'was' if interrupted == 1 else 'were'} interrupted.",
         rows=tuple(map(group_month, page)),
-        last=page[-1].group if len(wanted) > begin + MOST_ROWS else "",
+        last=page[-1].group if len(wanted) > begin + MAX_ROWS else "",
     )
 
 

@@ -12,7 +12,7 @@ from quorate.model.shown_text import capitalized, counted, seconds
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.drills import DrillList, DrillView
 from quorate.web.pages.dialog import Dialog, Field, Form
-from quorate.web.pages.long_lists import MOST_ROWS
+from quorate.web.pages.long_lists import MAX_ROWS
 
 SCHEDULE: Final = "drill_interval_days,drill_hour,drill_kind"
 """The settings for scheduled drills, as listed in the path of their dialog."""
@@ -92,7 +92,7 @@ def drill_dialog(here: str, kind: str, summary: ClusterSummary, form: Form) -> D
         return None
     words, note = KINDS[known]
     if known == "crash":
-        names = [resource.full_name for group in summary.status.groups for resource in group.resources][:MOST_ROWS]
+        names = [resource.full_name for group in summary.status.groups for resource in group.resources][:MAX_ROWS]
         field = Field("target", "Resource", form.get("target", next(iter(names), "")), suggestions=tuple(names))
     else:
         names = [node.name for node in summary.status.nodes]

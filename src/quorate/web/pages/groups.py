@@ -20,11 +20,11 @@ from quorate.schema.explanations import GroupExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import CopyView, GroupView, NodeView, PlacesList, ReplicationView, ResourceView
-from quorate.web.pages.long_lists import MOST_ROWS
+from quorate.web.pages.long_lists import MAX_ROWS
 from quorate.web.pages.settings import shown_value
 from quorate.web.pages.trouble import ShownLog, Trouble, group_trouble
 
-MOST_COLUMNS: Final = 16
+MAX_COLUMNS: Final = 16
 _PLACEMENT: Final = {
     "priority": "Priority",
     "preferred_site": "Preferred site",
@@ -80,7 +80,7 @@ class GroupRows(LocalValue):
 
 def has_columns(summary: ClusterSummary) -> bool:
     """Return True if the cluster is small enough for one column per node in the group list."""
-    return len(summary.status.nodes) <= MOST_COLUMNS and len(summary.status.groups) <= MOST_ROWS
+    return len(summary.status.nodes) <= MAX_COLUMNS and len(summary.status.groups) <= MAX_ROWS
 
 
 def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, shown: str, after: str) -> GroupRows:
@@ -101,8 +101,8 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
         and any(wanted in word.casefold() for word in _words(group))
     ]
     # If all groups on this page have been deleted, show the last remaining ones.
-    following = [group for group in found if group.name > after] or found[-MOST_ROWS:]
-    page = following[:MOST_ROWS]
+    following = [group for group in found if group.name > after] or found[-MAX_ROWS:]
+    page = following[:MAX_ROWS]
     could = {one.group: frozenset(one.could) for one in places.groups} if places is not None else {}
     rows = tuple(
         GroupRow(
@@ -123,7 +123,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
     return GroupRows(
         rows,
         len(found),
-        page[-1].name if len(following) > MOST_ROWS else "",
+        page[-1].name if len(following) > MAX_ROWS else "",
         shown,
         text,
         len(groups),
@@ -307,6 +307,6 @@ def _settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], ...]:
         if (value := group.properties.get(name)) not in (None, "", []):
             shown.append((words, shown_value(value)))
     threshold = group.properties.get("failover_threshold")
-    most = nodes - 1 if threshold == NEVER_MS else threshold
-    shown.append(("Failovers", f"{group.failovers} of {most} within {group.properties.get('failover_period_h')} h"))
+    maximum = nodes - 1 if threshold == NEVER_MS else threshold
+    shown.append(("Failovers", f"{group.failovers} of {maximum} within {group.properties.get('failover_period_h')} h"))
     return tuple(shown)

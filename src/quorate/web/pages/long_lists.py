@@ -12,7 +12,7 @@ from urllib.parse import urlencode
 
 from quorate.model.base import LocalValue
 
-MOST_ROWS: Final = 200
+MAX_ROWS: Final = 200
 """Maximum number of rows on a page."""
 AFTER: Final = "after"
 """The query parameter that names the last object of an earlier page."""

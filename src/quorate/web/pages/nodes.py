@@ -16,7 +16,7 @@ from quorate.schema.objects import InterfaceList, InterfaceView, NodeView
 from quorate.schema.previews import LossView
 from quorate.web.pages.trouble import Trouble, node_trouble
 
-MOST_NAMES: Final = 5
+MAX_NAMES: Final = 5
 """Longer lists of groups with the same reason are shown only as a count."""
 
 
@@ -123,7 +123,7 @@ def node_page(
             reasons.setdefault(one.why, []).append(one.group)
     elsewhere = [(counted(len(able), "group"), "can run here")] if able else []
     for why, names in reasons.items():
-        about = f" ({', '.join(names)})" if len(names) <= MOST_NAMES else ""
+        about = f" ({', '.join(names)})" if len(names) <= MAX_NAMES else ""
         elsewhere.append((counted(len(names), "group"), f"cannot: {why}{about}"))
     return NodePage(
         node=node,

@@ -29,8 +29,8 @@ from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ClusterStatus, GroupView, NodeView
 from quorate.web.pages.trouble import is_about_resources
 
-MOST_NODES: Final = 16
-MOST_GROUPS: Final = 200
+MAX_NODES: Final = 16
+MAX_GROUPS: Final = 200
 """In a larger cluster, the map shows only the groups that are not served or are at risk."""
 
 SHOWN_ELSEWHERE: Final = frozenset((
@@ -39,9 +39,9 @@ SHOWN_ELSEWHERE: Final = frozenset((
     "node_quarantined",
 ))  # fmt: skip
 """The status problems that the three summary cards and the map already show."""
-MOST_OFFLINE: Final = 3
+MAX_OFFLINE: Final = 3
 """Maximum number of groups offline by request that the overview lists by name."""
-MOST_BOXES: Final = 2
+MAX_PANELS: Final = 2
 """Maximum number of unserved groups that get a problem panel."""
 
 
@@ -105,12 +105,12 @@ class Overview(LocalValue):
 def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
     """Return the groups whose desired state is offline, if there are few enough to list by name."""
     names = tuple(group.name for group in status.groups if group.desired_state == "offline")
-    return names if len(names) <= MOST_OFFLINE else ()
+    return names if len(names) <= MAX_OFFLINE else ()
 
 
 def in_trouble(summary: ClusterSummary) -> list[GroupView]:
     """Return the groups that get a problem panel on the overview."""
-    return [group for group in unserved(summary.status) if not is_under_way(group)][:MOST_BOXES]
+    return [group for group in unserved(summary.status) if not is_under_way(group)][:MAX_PANELS]
 
 
 def overview(
@@ -118,7 +118,7 @@ def overview(
 ) -> Overview:
     """Return the content of the overview. `offline` holds the history of each group in `offline_by_request`."""
     status, placed = summary.status, dict[str, list[GroupView]]()
-    is_large = len(status.nodes) > MOST_NODES or len(status.groups) > MOST_GROUPS
+    is_large = len(status.nodes) > MAX_NODES or len(status.groups) > MAX_GROUPS
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
         for copy in group.copies.nodes if group.copies is not None else ():
@@ -153,7 +153,7 @@ def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]
     text = f"{counted(online, 'group')} {'is' if online == 1 else 'are'} online."
     text += "".join(f" {name} was {how}." for name, how in known.items())
     if others:
-        names = listed(others) if len(others) <= MOST_OFFLINE else counted(len(others), "group")
+        names = listed(others) if len(others) <= MAX_OFFLINE else counted(len(others), "group")
         text += f" {names} {'is' if len(others) == 1 else 'are'} offline, as somebody wanted."
     if summary.is_old:
         then = "It was" if not unserved(status) else "Not all of it"

@@ -20,7 +20,7 @@ from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView
 from quorate.web.pages.dialog import SETTING
 
-MOST_REMEDIES: Final = 3
+MAX_REMEDIES: Final = 3
 _COMMAND: Final = re.compile(r"(?P<lead>run: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
 _CONDITION: Final = re.compile(r"(^|[.;] )(if|when|to) [^,.;]*$", re.IGNORECASE)
 """Matches the start of a sentence that is incomplete without its command."""
@@ -170,7 +170,7 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
     for resource in dict.fromkeys(limited):
         link = change(full_name(found.group, resource)).link
         remedies.insert(1, Remedy(f"Let {resource} run on more nodes.", (Button("Change its nodes…", link),)))
-    return tuple(remedies[:MOST_REMEDIES])
+    return tuple(remedies[:MAX_REMEDIES])
 
 
 def _reasons(candidates: Iterable[CandidateView]) -> Iterable[tuple[CandidateView, ReasonView]]:

@@ -16,7 +16,7 @@ from quorate.model.records import Change, Position, Put
 from quorate.node.service.decisions.coordinator import Coordinator
 
 Command = change.Change[change.ChangeResult]
-MOST_OPERATIONS: Final = 2048
+MAX_OPERATIONS: Final = 2048
 APART: Final = {"anti_affinity_class_names": ("apart",), "anti_affinity_enforced": True}
 
 
@@ -78,5 +78,5 @@ def test_transaction_for_many_incompatible_groups_fits_into_the_limit_of_etcd() 
         cluster.group(f"g{number}", anti_affinity_class_names=(f"pair{number // 2}",), anti_affinity_enforced=True)
     request, _, again = Coordinator(1, cluster.view, lambda: 1000.0).assign(set(cluster.view.groups))
     assert request is not None
-    assert len(request.guards) <= MOST_OPERATIONS
+    assert len(request.guards) <= MAX_OPERATIONS
     assert again == cluster.view.groups.keys(), "the groups that did not fit come next"

@@ -31,7 +31,7 @@ from quorate.cli.terminal import say, say_progress
 @click.option(
     "--max-size",
     "limit_mb",
-    type=Amount("MiB", 1024, least=1),
+    type=Amount("MiB", 1024, minimum=1),
     default="50MiB",
     show_default=True,
     help="Collect at most this much of compressed logs. The oldest lines are left out first.",

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from quorate.schema.support import ResourceLog
 
 FOLLOW_INTERVAL_S: Final = 1.0
-MOST_LINES: Final = 1000
+MAX_LINES: Final = 1000
 
 
 @click.command()
@@ -25,7 +25,7 @@ MOST_LINES: Final = 1000
 @click.option(
     "-n",
     "--limit",
-    type=click.IntRange(1, MOST_LINES),
+    type=click.IntRange(1, MAX_LINES),
     default=30,
     metavar="N",
     help="Show the last N lines. Default: 30.",
@@ -79,7 +79,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
         if not follow:
             return None
         time.sleep(FOLLOW_INTERVAL_S)
-        found = _read(session, cursors, MOST_LINES)
+        found = _read(session, cursors, MAX_LINES)
 
 
 def _read(session: Session, cursors: dict[str, str], limit: int) -> ResourceLog:

@@ -27,7 +27,7 @@ from quorate.sdk.resource_type import Context, ResourceFailed
 
 SHORT_TIMEOUT_MS: Final = 600_000
 LONG_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
-MOST_BYTES: Final = 32 << 20
+MAX_BYTES: Final = 32 << 20
 CONFIGURATION: Final = "pgbackrest.conf"
 ARCHIVER_CONFIGURATION: Final = "pgbackrest-archive.conf"
 """The archiver's configuration. It names a repository only once the primary is confirmed as the writer."""
@@ -160,7 +160,7 @@ class Repository:
             is_missing = not mark and "pgbackrest" in before and "No such file" in before
             raise ResourceFailed("pgBackRest is not installed" if is_missing else f"pgBackRest: {error or before}")
         try:
-            return zlib.decompressobj(31).decompress(base64.b64decode(end.output), MOST_BYTES).decode(errors="replace")
+            return zlib.decompressobj(31).decompress(base64.b64decode(end.output), MAX_BYTES).decode(errors="replace")
         except (ValueError, zlib.error) as problem:
             raise ResourceFailed("the response of pgBackRest is too long") from problem
 
