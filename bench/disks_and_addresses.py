@@ -29,7 +29,7 @@ from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.trial_cluster import TrialCluster
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.runtime.clock import boot_time_s
 
@@ -104,7 +104,7 @@ def disk_ms(kind: str, how: str) -> float:
 
 async def mounted(device: str, point: str, kind: str) -> HostedMounts:
     """Mount a file system as a resource host does."""
-    mounts = HostedMounts("bench", HoldingsClient("bench", None), lambda: True, lambda _: None, TrialCluster({}).answer)
+    mounts = HostedMounts("bench", HandlesClient("bench", None), lambda: True, lambda _: None, TrialCluster({}).answer)
     await mounts.mount(device, point, kind, "")
     return mounts
 

@@ -52,7 +52,7 @@ from quorate.model.secret import Secret, fence_binding
 from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import JoiningAuthority
-from quorate.node.sentinel.holdings import Holdings
+from quorate.node.sentinel.holdings import HandleRegistry
 from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen
 from quorate.ports.store import Compacted
 from quorate.resources.generic_application import PID_FILE_BYTES
@@ -299,7 +299,7 @@ PARSERS: Final = {
     ),
     "name of a mounted folder": Parser(read_mounts, (b"ann/my files",)),
     "list of programs that must end": Parser(
-        in_file(lambda path: Holdings(path, "b")),
+        in_file(lambda path: HandleRegistry(path, "b")),
         (encode({"incarnation": "1.a", "boot_id": "b", "held": [{"host": "h", "resource_id": "r", "holding": HELD}]}),),
     ),
 }

@@ -24,10 +24,10 @@ from quorate.files.mounts import mount_of, mounts_of_device
 from quorate.files.unmounting import unmount_all
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
-from quorate.node.sentinel.holdings import Holdings
-from quorate.node.sentinel.holdings_server import HoldingsServer
+from quorate.node.sentinel.holdings import HandleRegistry
+from quorate.node.sentinel.holdings_server import HandlesServer
 from quorate.node.sentinel.processes import Children
-from quorate.wire.holdings import FileSystemHolding
+from quorate.wire.holdings import FileSystemHandle
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState, State, Terminate
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("xfs")]
@@ -330,12 +330,12 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
     point, selector, ended = tmp_path / "data", selectors.DefaultSelector(), list[str]()
     subprocess.run(("mount", "--mkdir", device, point), check=True)
     mount("--mkdir", "-t", "tmpfs", "inner", point / "inner")
-    holdings = Holdings(tmp_path / "holdings", "this boot")
-    holdings.begin_incarnation("1.a")
-    holdings.add(FileSystemHolding(device, file_systems.device_number(device)), "r")
+    handles = HandleRegistry(tmp_path / "holdings", "this boot")
+    handles.begin_incarnation("1.a")
+    handles.add(FileSystemHandle(device, file_systems.device_number(device)), "r")
     no_children = Children(tmp_path / "log", lambda _: None, lambda *_: None)
     with writer(point) as program:
-        HoldingsServer(holdings, selector, lambda: False, ended.append).end_all("1.a", no_children)
+        HandlesServer(handles, selector, lambda: False, ended.append).end_all("1.a", no_children)
         while not ended:
             for key, _ in selector.select(30.0):
                 key.data()
@@ -344,7 +344,7 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
         for words in (("--file-system", point), (device,)):
             subprocess.run(("sync", *words), check=False, capture_output=True)  # a file system that is shut down fails
         assert sectors_written(device) == before
-    assert not holdings.held
+    assert not handles.held
     while mounts_of_device(device, file_systems.device_number(device)):
         time.sleep(0.01)  # the last program has ended, so nothing prevents the unmount any more
     selector.close()

@@ -12,7 +12,7 @@ from real_nodes.hosted_processes import hosted_processes
 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.sdk.facilities import HoldRefused
-from quorate.wire.holdings import ProcessHolding
+from quorate.wire.holdings import ProcessHandle
 
 pytestmark = pytest.mark.root
 
@@ -32,7 +32,7 @@ async def test_held_process_is_known_to_the_sentinel_until_it_has_ended(
     sentinel, ended = SentinelEnd(tmp_path / "sentinel"), asyncio.Event()
     with hosted_processes(tmp_path, tmp_path / "sentinel") as processes:
         held = await processes.hold(daemon.pid, ended.set)
-        assert sentinel.held == [ProcessHolding(daemon.pid, start_time_ticks(daemon.pid))]
+        assert sentinel.held == [ProcessHandle(daemon.pid, start_time_ticks(daemon.pid))]
         await processes.end_all()
         assert (held.running, ended.is_set()) == (False, True)
         await daemon.wait()

@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 from real_nodes.host_under_test import SentinelEnd
 
-from quorate.resource_host.facilities.holdings import ANSWER_LIMIT_S, HoldingsClient
-from quorate.wire.holdings import ProcessHolding
+from quorate.resource_host.facilities.holdings import ANSWER_LIMIT_S, HandlesClient
+from quorate.wire.holdings import ProcessHandle
 
 
 async def test_answer_of_the_sentinel_counts_if_the_host_could_not_read_it_in_time(tmp_path: Path) -> None:
     """On a busy machine, the host may not run for a while. It must not report that the sentinel is silent."""
     sentinel = SentinelEnd(tmp_path / "holdings.sock")
-    client = HoldingsClient("shared", tmp_path / "holdings.sock")
-    await client.register("r", ProcessHolding(1, 1))
-    request = asyncio.create_task(client.register("r", ProcessHolding(2, 2)))
+    client = HandlesClient("shared", tmp_path / "holdings.sock")
+    await client.register("r", ProcessHandle(1, 1))
+    request = asyncio.create_task(client.register("r", ProcessHandle(2, 2)))
     await asyncio.sleep(0)
     time.sleep(ANSWER_LIMIT_S + 0.1)  # noqa: ASYNC251 - nothing else may run
     await request
@@ -29,11 +29,11 @@ async def test_answer_of_the_sentinel_counts_if_the_host_could_not_read_it_in_ti
 @pytest.mark.slow
 async def test_first_requests_succeed_if_hundreds_of_resources_keep_the_host_busy(tmp_path: Path) -> None:
     sentinel = SentinelEnd(tmp_path / "holdings.sock")
-    client = HoldingsClient("shared", tmp_path / "holdings.sock")
+    client = HandlesClient("shared", tmp_path / "holdings.sock")
 
     async def come_online(number: int) -> None:
         time.sleep(0.004)  # noqa: ASYNC251 - each resource has some work that cannot wait
-        await client.register(f"r{number}", ProcessHolding(number, 1))
+        await client.register(f"r{number}", ProcessHandle(number, 1))
 
     await asyncio.gather(*(come_online(number) for number in range(300)))
     assert len(sentinel.held) == 300

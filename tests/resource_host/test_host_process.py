@@ -30,7 +30,7 @@ from quorate.adapters.sealing import new_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.secret import resource_binding
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.holdings import ProcessHolding
+from quorate.wire.holdings import ProcessHandle
 from quorate.wire.host_channel import (
     EXIT_DEADLOCK,
     EXIT_LEASE_OVER,
@@ -357,9 +357,9 @@ def test_program_starts_only_if_the_sentinel_accepts_its_process(tmp_path: Path)
     with HostUnderTest(tmp_path, "--holdings", str(tmp_path / "holdings.sock")) as host:
         service = host.connect()
         bring_online(service, open_program("sleep 86400"))
-        (holding,) = sentinel.held
-        assert isinstance(holding, ProcessHolding)
-        os.kill(holding.pid, signal.SIGKILL)  # the sentinel kills the program without the host
+        (handle,) = sentinel.held
+        assert isinstance(handle, ProcessHandle)
+        os.kill(handle.pid, signal.SIGKILL)  # the sentinel kills the program without the host
         service.state(ReportedState.FAILED)
         sentinel.grants = False
         service.send(Online("r", 1))

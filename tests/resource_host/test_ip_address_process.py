@@ -12,7 +12,7 @@ from real_nodes.host_under_test import HostUnderTest, SentinelEnd, ServiceEnd, b
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.adapters.kernel.packet_filter import AddressGuard
 from quorate.model.resources.properties import PropertyValue
-from quorate.wire.holdings import AddressHolding
+from quorate.wire.holdings import AddressHandle
 from quorate.wire.host_channel import Control, LogRecord, Offline, Online, Open, Prepare, ReportedState, State
 
 __all__ = ["cable"]
@@ -39,7 +39,7 @@ def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
             service = host.connect()
             bring_online(service, spec)
             assert guard.protected() == (ADDRESS,)
-            assert [type(holding) for holding in sentinel.held] == [AddressHolding]
+            assert [type(handle) for handle in sentinel.held] == [AddressHandle]
             assert who_has(client, 10_000) is not None
             service.send(Offline("r", 1))
             service.state(ReportedState.OFFLINE)
@@ -232,7 +232,7 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
                 ip(f"route change {route}")  # fails if the route is missing
             assert [one.address for one in routes.addresses() if "192." in one.address] == [owner.own, ADDRESS]
             index = next(link.index for link in routes.links() if link.name == "link0")
-            assert set(sentinel.held) == {AddressHolding(index, ADDRESS, 24)}
+            assert set(sentinel.held) == {AddressHandle(index, ADDRESS, 24)}
             assert guard.protected() == (ADDRESS,)
         states = [(one.state, one.waits_for_network) for one in service.seen if isinstance(one, State)]
         assert set(states) == {(ReportedState.ONLINE, True), (ReportedState.ONLINE, False)}

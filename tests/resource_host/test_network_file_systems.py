@@ -16,10 +16,10 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 
 from quorate.files.mounts import is_mounted_anywhere
 from quorate.model.resources.properties import PropertyValue
-from quorate.node.sentinel.holdings import Holdings
-from quorate.node.sentinel.holdings_server import HoldingsServer
+from quorate.node.sentinel.holdings import HandleRegistry
+from quorate.node.sentinel.holdings_server import HandlesServer
 from quorate.node.sentinel.processes import Children
-from quorate.wire.holdings import NetworkFileSystemHolding
+from quorate.wire.holdings import NetworkFileSystemHandle
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("sshfs")]
@@ -114,12 +114,12 @@ def test_wrong_kind_and_use_elsewhere_are_refused(service: ServiceEnd, server: S
 def test_sentinel_ends_the_use_of_a_network_file_system(server: Server, tmp_path: Path) -> None:
     point, selector, ended = tmp_path / "data", selectors.DefaultSelector(), list[str]()
     subprocess.run(("mount", "--mkdir", "-t", "sshfs", "-o", server.options, server.source, point), check=True)
-    holdings = Holdings(tmp_path / "holdings", "this boot")
-    holdings.begin_incarnation("1.a")
-    holdings.add(NetworkFileSystemHolding(server.source), "r")
+    handles = HandleRegistry(tmp_path / "holdings", "this boot")
+    handles.begin_incarnation("1.a")
+    handles.add(NetworkFileSystemHandle(server.source), "r")
     no_children = Children(tmp_path / "log", lambda _: None, lambda *_: None)
     with user_of(point) as program:
-        HoldingsServer(holdings, selector, lambda: False, ended.append).end_all("1.a", no_children)
+        HandlesServer(handles, selector, lambda: False, ended.append).end_all("1.a", no_children)
         while not ended:
             for key, _ in selector.select(30.0):
                 key.data()

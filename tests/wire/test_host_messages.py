@@ -65,17 +65,17 @@ def test_bytes_that_are_no_host_command_are_refused(data: bytes) -> None:
 
 def test_holdings_messages_are_read_as_sent_and_invalid_lines_are_refused() -> None:
     messages: list[holdings.HoldingMessage] = [
-        holdings.Register(1, "shared", "r", holdings.ProcessHolding(12, 34)),
-        holdings.Release(2, "shared", "r", holdings.AddressHolding(2, "192.0.2.1", 24)),
+        holdings.Register(1, "shared", "r", holdings.ProcessHandle(12, 34)),
+        holdings.Release(2, "shared", "r", holdings.AddressHandle(2, "192.0.2.1", 24)),
         holdings.Answer(2, granted=False, detail="no lease"),
     ]
     splitter = holdings.LineSplitter()
     stream = b"".join(holdings.encode(message) for message in messages)
     assert [found for byte in stream for found in splitter.feed(bytes([byte]))] == messages
     for line in (b"x", b"{}", b'{"op":"register","request_id":1,"host":"h","resource_id":"r","holding":{"kind":"x"}}'):
-        with pytest.raises(holdings.BadHoldingMessage):
+        with pytest.raises(holdings.BadHandleMessage):
             holdings.decode(line)
-    with pytest.raises(holdings.BadHoldingMessage):
+    with pytest.raises(holdings.BadHandleMessage):
         splitter.feed(b"x" * 5000)
 
 

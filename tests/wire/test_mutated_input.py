@@ -155,7 +155,7 @@ SENDER: Final = Peer(2, "2.a")
 BEAT: Final = Heartbeat(SENDER, 3, 1.5, 4, up=True, heard=(1, 3), mutual=(1,), log=MemberLog("b", 9), log_in_use=True)
 CLAIM: Final = claim_block.encode(Claim("c", 1, "s", 3, Progress(1, 2)), yielded=False)
 TREE: Final = FileTree(entries=())
-HELD: Final = holdings.Register(1, "h", "r", holdings.ProcessHolding(1, 2))
+HELD: Final = holdings.Register(1, "h", "r", holdings.ProcessHandle(1, 2))
 ORDER: Final = quorum_channel.StorageOrder(
     mode="hold", kind="directory", path="/q", cluster="c", node=1, profile="fast", member="a1", may_create=False,
     known=True, argv=("etcd",),
@@ -199,7 +199,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "holding": Parser(
         holdings.decode,
         (holdings.encode(HELD),),
-        (holdings.BadHoldingMessage,),
+        (holdings.BadHandleMessage,),
     ),
     "join token": Parser(lambda data: decode_token(token(data)), (token_body(),), (BadToken,)),
     "join token as typed": Parser(

@@ -59,7 +59,7 @@ def _settings(arguments: list[str]) -> HostSettings:
         name=given.name,
         socket=given.socket,
         lease=given.lease,
-        holdings=given.holdings,
+        handles=given.holdings,
         guard=given.guard,
         secret_keys=given.secret_keys,
         heartbeat_keys=given.heartbeat_keys,

@@ -11,14 +11,14 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.start_notes import AgentAction, StartNote, StartNotes
 from quorate.resource_host.type_code import readable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire import host_channel as channel
-from quorate.wire.holdings import OtherHolding
+from quorate.wire.holdings import OtherHandle
 
 STOP_AGAIN_S: Final = 2.0
 MAX_STOPS: Final = 16
@@ -32,10 +32,10 @@ class Leftovers:
     """Finds and stops the leftovers of agents for one resource host. `report` sends a message to the daemon."""
 
     def __init__(
-        self, notes: StartNotes, holdings: HoldingsClient, ask: AskAgent, report: Callable[[channel.Report], None]
+        self, notes: StartNotes, handles: HandlesClient, ask: AskAgent, report: Callable[[channel.Report], None]
     ) -> None:
         self._notes = notes
-        self._holdings = holdings
+        self._handles = handles
         self._ask = ask
         self._report = report
         self.stopping: dict[str, channel.State] = {}
@@ -60,7 +60,7 @@ class Leftovers:
         if found := await self._ask(note.spec, "stop if found"):
             words = f"it was left over on this node, and is stopped now: {found}"
             self._report(channel.LogRecord(resource_id, "warning", words, boot_time_s()))
-        await self._holdings.release(resource_id, OtherHolding(resource_id))
+        await self._handles.release(resource_id, OtherHandle(resource_id))
         self._notes.delete(resource_id)
 
     async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:

@@ -20,7 +20,7 @@ from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuesti
 from quorate.model.secret_mask import SecretMask
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.mounts import find_source
 from quorate.resource_host.facilities.units import HostedUnits
 from quorate.resource_host.type_code import call_type, readable
@@ -76,11 +76,11 @@ class _LookingContext(RecordingContext):
     def __init__(self, question: NodeQuestion) -> None:
         super().__init__(question.properties, {})
         self.name, self.node = question.name, question.node
-        world, holdings = World(grants_holdings=False), HoldingsClient("node check", None)
+        world, handles = World(grants_holdings=False), HandlesClient("node check", None)
         table = AddressTable(None)
         table.neighbours = Neighbours(ignores_probes=True)  # all possible owners probe the address at the same time
-        self.addresses = HostedAddresses("", table, holdings, lambda: False, self.log)
-        self.units = _VisibleUnits(world, HostedUnits("", holdings, lambda: False))
+        self.addresses = HostedAddresses("", table, handles, lambda: False, self.log)
+        self.units = _VisibleUnits(world, HostedUnits("", handles, lambda: False))
         self.processes = MemoryProcesses(world)
         self.mounts = _VisibleMounts(world)
         self.reservations = MemoryReservations(world)

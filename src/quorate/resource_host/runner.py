@@ -33,7 +33,7 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
 from quorate.resource_host.facilities.authority import DerivedAuthority
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.facilities.processes import HostedProcesses
@@ -62,7 +62,7 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import LogLevel
 from quorate.wire import host_channel as channel
-from quorate.wire.holdings import OtherHolding
+from quorate.wire.holdings import OtherHandle
 from quorate.wire.host_names import OWN_PREFIX
 from quorate.wire.lease_page import LeaseReader
 
@@ -103,7 +103,7 @@ class Runner:
         self._own_code: OwnCode | None = None
         if settings.name.startswith(OWN_PREFIX):  # after starting the helper, which must not inherit these limits
             self._own_code = OwnCode(settings.socket.with_suffix(".group"))
-        self._holdings = HoldingsClient(settings.name, settings.holdings)
+        self._handles = HandlesClient(settings.name, settings.handles)
         self._watchdog_thread = WatchdogThread(
             asyncio.get_running_loop(),
             self.calls,
@@ -124,7 +124,7 @@ class Runner:
         self._sockets: dict[str, ProgramSocket] = {}
         """The socket of each resource through which its programs reach the cluster."""
         self.start_notes = StartNotes(settings.start_notes, settings.socket.parent, settings.name)
-        self._leftovers = Leftovers(self.start_notes, self._holdings, self._ask_agent, self._server.broadcast)
+        self._leftovers = Leftovers(self.start_notes, self._handles, self._ask_agent, self._server.broadcast)
         self.secret_keys: SecretKeys = read_keyring_file(settings.secret_keys)
 
     async def run(self) -> None:
@@ -150,7 +150,7 @@ class Runner:
             self._launcher.close()
             self._watchdog_thread.stop()
             await self._server.stop(self._settings.socket)
-            self._holdings.close()
+            self._handles.close()
             self._addresses.close()
             if self._own_code is not None:
                 self._own_code.close()
@@ -210,12 +210,12 @@ class Runner:
     async def register_other_changes(self, instance: Instance) -> None:
         """Notify the sentinel that the resource may change its node in ways that only its type can undo."""
         if instance.kind.manifest.changes_more:
-            await self._holdings.register(instance.resource_id, OtherHolding(instance.resource_id))
+            await self._handles.register(instance.resource_id, OtherHandle(instance.resource_id))
 
     async def release_other_changes(self, instance: Instance) -> None:
         """Notify the sentinel that the type has undone all of the resource's changes."""
         if instance.kind.manifest.changes_more:
-            await self._holdings.release(instance.resource_id, OtherHolding(instance.resource_id))
+            await self._handles.release(instance.resource_id, OtherHandle(instance.resource_id))
 
     def facilities(self, instance: Instance) -> Facilities:
         """Create the facilities with which a resource type starts programs, adds addresses and so on."""
@@ -240,7 +240,7 @@ class Runner:
         processes = HostedProcesses(
             resource_id,
             self._launcher,
-            self._holdings,
+            self._handles,
             lease_is_valid,
             extra_environment,
             log_output,
@@ -249,12 +249,12 @@ class Runner:
         )
         on_wait = instance.note_network_wait
         addresses = HostedAddresses(
-            resource_id, self._addresses, self._holdings, lease_is_valid, log_output, on_wait, self.outages
+            resource_id, self._addresses, self._handles, lease_is_valid, log_output, on_wait, self.outages
         )
-        units = HostedUnits(resource_id, self._holdings, lease_is_valid)
+        units = HostedUnits(resource_id, self._handles, lease_is_valid)
         ask = functools.partial(self._requests.ask, instance)
         mounts = HostedMounts(
-            resource_id, self._holdings, lease_is_valid, log_output, ask, instance.note_disk_hang, self.outages
+            resource_id, self._handles, lease_is_valid, log_output, ask, instance.note_disk_hang, self.outages
         )
         self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)
         reservations = HostedReservations(resource_id, lease_is_valid, log_output)

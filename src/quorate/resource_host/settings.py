@@ -13,7 +13,7 @@ class HostSettings(LocalValue, kw_only=True):
     name: str
     socket: Path
     lease: Path | None
-    holdings: Path | None
+    handles: Path | None
     guard: str | None
     secret_keys: Path
     heartbeat_keys: Path

@@ -22,7 +22,7 @@ LINE_LIMIT_BYTES: Final = 4096
 
 
 @dataclass(frozen=True, slots=True)
-class ProcessHolding:
+class ProcessHandle:
     """A resource's sandbox, which the sentinel can kill through `pid`."""
 
     pid: int
@@ -37,7 +37,7 @@ class CgroupHandle:
 
 
 @dataclass(frozen=True, slots=True)
-class AddressHolding:
+class AddressHandle:
     """An IP address of a resource on a network interface, which the sentinel can delete."""
 
     interface_index: int
@@ -46,7 +46,7 @@ class AddressHolding:
 
 
 @dataclass(frozen=True, slots=True)
-class UnitHolding:
+class UnitHandle:
     """A resource's systemd unit, which the sentinel can kill through its permission file and cgroup."""
 
     unit: str
@@ -56,7 +56,7 @@ class UnitHolding:
 
 
 @dataclass(frozen=True, slots=True)
-class FileSystemHolding:
+class FileSystemHandle:
     """A file system on a block device. The sentinel can stop all writes to it.
 
     `device` is the path of the device, and `number` its number, as in `os.stat_result.st_rdev`.
@@ -67,35 +67,35 @@ class FileSystemHolding:
 
 
 @dataclass(frozen=True, slots=True)
-class NetworkFileSystemHolding:
+class NetworkFileSystemHandle:
     """A network file system with a source such as server:/folder, which the sentinel can unmount by force."""
 
     source: str
 
 
 @dataclass(frozen=True, slots=True)
-class ReplicatedDiskHolding:
+class ReplicatedDiskHandle:
     """The DRBD device with this minor number, which the sentinel can disconnect and detach."""
 
     minor: int
 
 
 @dataclass(frozen=True, slots=True)
-class OtherHolding:
+class OtherHandle:
     """Anything else that a resource has changed on its node, for example routes. Only its resource type can undo it."""
 
     resource: str
 
 
 Holding = (
-    ProcessHolding
+    ProcessHandle
     | CgroupHandle
-    | AddressHolding
-    | UnitHolding
-    | FileSystemHolding
-    | NetworkFileSystemHolding
-    | ReplicatedDiskHolding
-    | OtherHolding
+    | AddressHandle
+    | UnitHandle
+    | FileSystemHandle
+    | NetworkFileSystemHandle
+    | ReplicatedDiskHandle
+    | OtherHandle
 )
 
 
@@ -131,57 +131,57 @@ class Answer:
 HoldingMessage = Register | Release | Answer
 
 
-class BadHoldingMessage(Exception):
+class BadHandleMessage(Exception):
     """Raised if a received line violates the protocol. The connection must be closed."""
 
 
 def holding_to_json(holding: Holding) -> dict[str, object]:
     """Serialize a handle as a JSON object, for messages and for the sentinel's list on disk."""
     match holding:
-        case ProcessHolding():
+        case ProcessHandle():
             return {"kind": "process", **asdict(holding)}
         case CgroupHandle():
             return {"kind": "control_group", **asdict(holding)}
-        case AddressHolding():
+        case AddressHandle():
             return {"kind": "address", **asdict(holding)}
-        case UnitHolding():
+        case UnitHandle():
             return {"kind": "unit", **asdict(holding)}
-        case FileSystemHolding():
+        case FileSystemHandle():
             return {"kind": "file_system", **asdict(holding)}
-        case NetworkFileSystemHolding():
+        case NetworkFileSystemHandle():
             return {"kind": "network_file_system", **asdict(holding)}
-        case ReplicatedDiskHolding():
+        case ReplicatedDiskHandle():
             return {"kind": "replicated_disk", **asdict(holding)}
-        case OtherHolding():
+        case OtherHandle():
             return {"kind": "other", **asdict(holding)}
 
 
 def holding_from_json(value: object) -> Holding:
-    """Parse the output of `holding_to_json`. Raises BadHoldingMessage."""
+    """Parse the output of `holding_to_json`. Raises BadHandleMessage."""
     match value:
         case {"kind": "process", "pid": int(pid), "start_time_ticks": int(ticks)}:
-            return ProcessHolding(pid, ticks)
+            return ProcessHandle(pid, ticks)
         case {
             "kind": "address",
             "interface_index": int(index),
             "address": str(address),
             "prefix_length": int(prefix_length),
         }:
-            return AddressHolding(index, address, prefix_length)
+            return AddressHandle(index, address, prefix_length)
         case {"kind": "control_group", "folder": str(directory)}:
             return CgroupHandle(directory)
         case {"kind": "unit", "unit": str(unit), "control_group": str(cgroup), **more}:
-            return UnitHolding(unit, cgroup, more.get("may_freeze") is True)
+            return UnitHandle(unit, cgroup, more.get("may_freeze") is True)
         case {"kind": "file_system", "device": str(device), "number": int(number)}:
-            return FileSystemHolding(device, number)
+            return FileSystemHandle(device, number)
         case {"kind": "network_file_system", "source": str(source)}:
-            return NetworkFileSystemHolding(source)
+            return NetworkFileSystemHandle(source)
         case {"kind": "replicated_disk", "minor": int(minor)}:
-            return ReplicatedDiskHolding(minor)
+            return ReplicatedDiskHandle(minor)
         case {"kind": "other", "resource": str(resource)}:
-            return OtherHolding(resource)
+            return OtherHandle(resource)
         case _:
-            raise BadHoldingMessage(f"not a holding: {value!r}")
+            raise BadHandleMessage(f"not a holding: {value!r}")
 
 
 def encode(message: HoldingMessage) -> bytes:
@@ -204,11 +204,11 @@ def _to_json(message: HoldingMessage) -> dict[str, object]:
 
 
 def decode(line: bytes) -> HoldingMessage:
-    """Return the message in a line of JSON. Raises BadHoldingMessage."""
+    """Return the message in a line of JSON. Raises BadHandleMessage."""
     try:
         value = json.loads(line)
     except (ValueError, RecursionError) as problem:
-        raise BadHoldingMessage(str(problem)) from problem
+        raise BadHandleMessage(str(problem)) from problem
     match value:
         case {"op": "answer", "request_id": int(request_id), "granted": bool(granted), "detail": str(detail)}:
             return Answer(request_id, granted, detail)
@@ -222,7 +222,7 @@ def decode(line: bytes) -> HoldingMessage:
             kind = Register if operation == "register" else Release
             return kind(request_id, host, resource_id, holding_from_json(holding))
         case _:
-            raise BadHoldingMessage(f"not a message: {value!r}")
+            raise BadHandleMessage(f"not a message: {value!r}")
 
 
 class LineSplitter:
@@ -237,8 +237,8 @@ class LineSplitter:
         return bool(self._rest)
 
     def feed(self, data: bytes) -> list[HoldingMessage]:
-        """Add received bytes and return the messages that are now complete. Raises BadHoldingMessage."""
+        """Add received bytes and return the messages that are now complete. Raises BadHandleMessage."""
         *lines, self._rest = (self._rest + data).split(b"\n")
         if len(self._rest) > LINE_LIMIT_BYTES:
-            raise BadHoldingMessage("a line is too long")
+            raise BadHandleMessage("a line is too long")
         return [decode(line) for line in lines if line]

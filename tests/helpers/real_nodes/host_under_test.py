@@ -21,7 +21,7 @@ from quorate.adapters.program_groups import Controller, LimitsUnavailable, find_
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.own_programs import python_module
 from quorate.wire.holdings import Answer, Holding, LineSplitter, Register, Release
-from quorate.wire.holdings import encode as encode_holding
+from quorate.wire.holdings import encode as encode_handle
 from quorate.wire.host_channel import (
     Command,
     CommandRefused,
@@ -204,7 +204,7 @@ class SentinelEnd:
                         self.held.append(message.holding)
                     if isinstance(message, Release) and message.holding in self.held:
                         self.held.remove(message.holding)
-                    connection.sendall(encode_holding(Answer(message.request_id, self.grants, "asked to refuse")))
+                    connection.sendall(encode_handle(Answer(message.request_id, self.grants, "asked to refuse")))
 
 
 def open_misbehaving(name: str, resource_id: str = "r", **fields: Any) -> Open:

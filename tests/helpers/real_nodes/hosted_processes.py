@@ -9,7 +9,7 @@ from types import MappingProxyType
 from typing import NoReturn
 
 from quorate.adapters.process.launcher import Launcher
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.processes import HostedProcesses
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
@@ -32,13 +32,13 @@ def hosted_processes(
     `log` gets the lines that the programs print. `answer` answers their requests to the cluster. `environment` has
     variables for all of them.
     """
-    launcher, holdings = Launcher(), HoldingsClient("test", sentinel)
+    launcher, handles = Launcher(), HandlesClient("test", sentinel)
     socket = ProgramSocket(directory / "socket", answer)
     try:
         yield HostedProcesses(
             "r",
             launcher,
-            holdings,
+            handles,
             lease_is_valid=lambda: True,
             extra_environment=lambda: dict(environment),
             log=log,
@@ -47,4 +47,4 @@ def hosted_processes(
     finally:
         socket.close()
         launcher.close()
-        holdings.close()
+        handles.close()

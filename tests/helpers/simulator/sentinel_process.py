@@ -1,7 +1,7 @@
 """Simulate the sentinel of a node, with its real run loop and the effects of its outputs on the machine.
 
 The simulation calls each step of the loop. In the simulation, the end of all resources can take long or fail. The
-simulated process works like `node.sentinel` and `node.sentinel.holdings_server`.
+simulated process works like `node.sentinel` and `node.sentinel.handles_server`.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ PATHS_REPORTED_S = 1.0
 LEFTOVERS_TIMEOUT_S = 2.0
 """How long a new sentinel waits for the end of leftover processes before it gives up.
 
-`node.sentinel.holdings_server` has the same limit.
+`node.sentinel.handles_server` has the same limit.
 """
 SLOW_CONFIRMATION_S = 4.0
 """The longest delay in seconds until a sentinel confirms that all resources have ended.

@@ -15,10 +15,10 @@ from real_nodes.under_watch import until
 from quorate.model.base import replace
 from quorate.node.config.paths import FilePaths
 from quorate.node.sentinel.agent_stop import AgentStop
-from quorate.node.sentinel.holdings import Holdings
+from quorate.node.sentinel.holdings import HandleRegistry
 from quorate.resource_host.facilities.start_notes import StartNotes
 from quorate.resources.ocf.metadata import ROOT
-from quorate.wire.holdings import OtherHolding
+from quorate.wire.holdings import OtherHandle
 from quorate.wire.host_channel import Open
 
 AGENT = """#!/bin/sh
@@ -39,8 +39,8 @@ class Node:
         self.paths.hosts.mkdir(parents=True)
         self.paths.start_notes.parent.mkdir(parents=True, exist_ok=True)
         self.agents = AgentStop(self.paths)
-        self.holdings = Holdings(self.paths.holdings, "boot", self.agents)
-        self.holdings.add(OtherHolding("r"), "shared", "r")
+        self.handles = HandleRegistry(self.paths.handles, "boot", self.agents)
+        self.handles.add(OtherHandle("r"), "shared", "r")
 
     def start(self, type_name: str, stop: str, timeout_ms: int = 60_000, *, may_use_disk: bool = False) -> None:
         (self.directory / "change").touch()
@@ -52,7 +52,7 @@ class Node:
         notes.update(replace(spec, properties={"at": "/changed", "stop_timeout_ms": timeout_ms}), {"stop_timeout_ms"})
 
     def has_ended(self) -> bool:
-        if (handle := self.holdings.end(OtherHolding("r"))) >= 0:
+        if (handle := self.handles.end(OtherHandle("r"))) >= 0:
             os.close(handle)
         return handle < 0
 
@@ -89,7 +89,7 @@ def test_stop_leaves_no_process_and_proves_nothing_about_the_next_start(tmp_path
     assert node.attempt(), node.log
     with (tmp_path / "lock").open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    node.holdings.forget_stops(has_hosts=True)
+    node.handles.forget_stops(has_hosts=True)
     assert not node.has_ended()
 
 

@@ -23,9 +23,9 @@ from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.authority.lease import Suspend
 from quorate.core.authority.messages import GroupLimit
 from quorate.node.sentinel.freezer import CannotSuspend, Freezer
-from quorate.node.sentinel.holdings import Holdings
+from quorate.node.sentinel.holdings import HandleRegistry
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.holdings import AddressHolding, OtherHolding, ProcessHolding
+from quorate.wire.holdings import AddressHandle, OtherHandle, ProcessHandle
 from quorate.wire.lease_page import LeaseReader, LeaseWriter
 
 __all__ = ["cable"]
@@ -37,12 +37,12 @@ class Node:
     """The groups a and b, each with one program."""
 
     def __init__(self, directory: Path, stack: contextlib.ExitStack) -> None:
-        self.group, self.holdings = directory / "resources", Holdings(directory / "holdings", "boot")
+        self.group, self.holdings = directory / "resources", HandleRegistry(directory / "holdings", "boot")
         self.group.mkdir()
         self.programs = {name: stack.enter_context(subprocess.Popen(("sleep", "600"))) for name in sorted(BOTH)}
         for name, program in self.programs.items():
             stack.callback(program.kill)
-            self.holdings.add(ProcessHolding(program.pid, start_time_ticks(program.pid)), "shared", f"{name}-program")
+            self.holdings.add(ProcessHandle(program.pid, start_time_ticks(program.pid)), "shared", f"{name}-program")
         self.contain(*self.programs)
         (self.group / "cgroup.freeze").write_text("0")
         (self.group / "cgroup.events").write_text("frozen 1")
@@ -127,7 +127,7 @@ def test_thaw_by_somebody_else_ends_the_suspension(node: Node) -> None:
 
 
 def test_suspension_does_not_settle_while_an_agent_has_not_stopped(node: Node) -> None:
-    node.holdings.add(OtherHolding("route"), "shared", "route")
+    node.holdings.add(OtherHandle("route"), "shared", "route")
     node.suspend()
     assert node.is_frozen
     assert not any(node.check() for _ in range(3))
@@ -153,7 +153,7 @@ def ip(end: Namespace, *commands: str) -> str:
 def hold_address(node: Node, end: Namespace, address: str, length: int, link: str = "link0") -> None:
     ip(end, f"address add {address}/{length} dev {link} {'nodad' if ':' in address else ''}")
     index = end.inside(lambda: socket.if_nametoindex(link))
-    node.holdings.add(AddressHolding(index, address, length), "shared", "a-program")
+    node.holdings.add(AddressHandle(index, address, length), "shared", "a-program")
 
 
 @pytest.mark.root

@@ -13,11 +13,11 @@ import pytest
 from real_nodes.real_processes import SLEEPS, TIMEOUT_S, forked, has_ended, wait_until
 
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.node.sentinel.holdings import Holdings, end_holding, in_ending_order
-from quorate.wire.holdings import AddressHolding, FileSystemHolding, ProcessHolding
+from quorate.node.sentinel.holdings import HandleRegistry, end_holding, in_ending_order
+from quorate.wire.holdings import AddressHandle, FileSystemHandle, ProcessHandle
 
-ADDRESS = AddressHolding(3, "192.0.2.7", 24)
-PROCESS = ProcessHolding(4711, 99)
+ADDRESS = AddressHandle(3, "192.0.2.7", 24)
+PROCESS = ProcessHandle(4711, 99)
 
 
 def wait_until_ended(handle: int) -> None:
@@ -28,7 +28,7 @@ def wait_until_ended(handle: int) -> None:
 
 
 def test_programs_are_ended_before_the_file_systems_to_which_they_write() -> None:
-    disk = FileSystemHolding("/dev/sdb", 2064)
+    disk = FileSystemHandle("/dev/sdb", 2064)
     assert in_ending_order([disk, PROCESS, ADDRESS]) == [PROCESS, ADDRESS, disk]
 
 
@@ -36,37 +36,37 @@ def test_programs_are_ended_before_the_file_systems_to_which_they_write() -> Non
 
 
 def test_next_sentinel_of_the_same_boot_knows_all_holdings(tmp_path: Path) -> None:
-    before = Holdings(tmp_path / "holdings", "boot-1")
+    before = HandleRegistry(tmp_path / "holdings", "boot-1")
     before.begin_incarnation("1.a")
     before.add(ADDRESS, "web")
     before.add(PROCESS, "db", "resource-1")
     before.remove(ADDRESS)
-    after = Holdings(tmp_path / "holdings", "boot-1")
+    after = HandleRegistry(tmp_path / "holdings", "boot-1")
     assert (after.incarnation, after.same_boot, after.held) == ("1.a", True, {PROCESS: "db"})
     assert after.resources == {PROCESS: "resource-1"}
 
 
 def test_after_a_reboot_no_holdings_are_left_and_the_incarnation_is_known(tmp_path: Path) -> None:
-    before = Holdings(tmp_path / "holdings", "boot-1")
+    before = HandleRegistry(tmp_path / "holdings", "boot-1")
     before.begin_incarnation("1.a")
     before.add(PROCESS, "db")
-    after = Holdings(tmp_path / "holdings", "boot-2")
+    after = HandleRegistry(tmp_path / "holdings", "boot-2")
     assert (after.incarnation, after.same_boot, after.held) == ("1.a", False, {})
 
 
 def test_missing_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Path) -> None:
-    assert not Holdings(tmp_path / "holdings", "boot-1").same_boot
+    assert not HandleRegistry(tmp_path / "holdings", "boot-1").same_boot
 
 
 @pytest.mark.parametrize("cut", range(1, 12))
 def test_truncated_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Path, cut: int) -> None:
     path = tmp_path / "holdings"
-    whole = Holdings(path, "boot-1")
+    whole = HandleRegistry(path, "boot-1")
     whole.begin_incarnation("1.a")
     whole.add(PROCESS, "db")
     content = path.read_bytes()
     path.write_bytes(content[: len(content) * cut // 12])
-    assert not Holdings(path, "boot-1").same_boot
+    assert not HandleRegistry(path, "boot-1").same_boot
 
 
 @pytest.mark.parametrize(
@@ -76,20 +76,20 @@ def test_truncated_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Pa
 def test_invalid_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Path, held: object) -> None:
     path = tmp_path / "holdings"
     path.write_text(json.dumps({"boot_id": "boot-1", "incarnation": "1.a", "held": held}))
-    after = Holdings(path, "boot-1")
+    after = HandleRegistry(path, "boot-1")
     assert not after.same_boot or held == {}
 
 
 def test_list_of_holdings_with_too_many_levels_does_not_count_as_the_same_boot(tmp_path: Path) -> None:
     path = tmp_path / "holdings"
     path.write_text("[" * 3000)
-    assert not Holdings(path, "boot-1").same_boot
+    assert not HandleRegistry(path, "boot-1").same_boot
 
 
 def test_adding_a_holding_fails_if_the_list_cannot_be_written(tmp_path: Path) -> None:
-    holdings = Holdings(tmp_path / "missing" / "holdings", "boot-1")
+    handles = HandleRegistry(tmp_path / "missing" / "holdings", "boot-1")
     with pytest.raises(OSError, match="missing"):
-        holdings.add(PROCESS, "db")
+        handles.add(PROCESS, "db")
 
 
 # ---------------------------------------------------------------- one holding
@@ -97,13 +97,13 @@ def test_adding_a_holding_fails_if_the_list_cannot_be_written(tmp_path: Path) ->
 
 def test_process_of_a_holding_is_killed_and_its_end_is_reported() -> None:
     with forked(*SLEEPS) as pid:
-        wait_until_ended(end_holding(ProcessHolding(pid, start_time_ticks(pid))))
+        wait_until_ended(end_holding(ProcessHandle(pid, start_time_ticks(pid))))
         assert has_ended(pid)
 
 
 def test_later_process_with_the_same_pid_is_not_killed() -> None:
     with forked(*SLEEPS) as pid:
-        assert end_holding(ProcessHolding(pid, start_time_ticks(pid) - 1)) == -1
+        assert end_holding(ProcessHandle(pid, start_time_ticks(pid) - 1)) == -1
         os.kill(pid, 0)
         assert not has_ended(pid)
 
@@ -112,7 +112,7 @@ def test_holding_is_gone_if_its_process_has_ended() -> None:
     with forked(sys.executable, "-c", "pass") as pid:
         ticks = start_time_ticks(pid)
         os.waitpid(pid, 0)
-        assert end_holding(ProcessHolding(pid, ticks)) == -1
+        assert end_holding(ProcessHandle(pid, ticks)) == -1
 
 
 @pytest.mark.parametrize("name", ["a) S 1 (b", "fourteen-bytesß"])
@@ -128,7 +128,7 @@ def test_start_time_is_read_correctly_from_a_process_with_an_unusual_name(tmp_pa
 
 @pytest.mark.root
 def test_address_holding_is_gone_if_its_interface_was_removed() -> None:
-    assert end_holding(AddressHolding(999_999, "192.0.2.7", 24)) == -1
+    assert end_holding(AddressHandle(999_999, "192.0.2.7", 24)) == -1
 
 
 def test_process_holding_is_gone_if_its_pid_now_belongs_to_a_thread() -> None:
@@ -145,7 +145,7 @@ def test_process_holding_is_gone_if_its_pid_now_belongs_to_a_thread() -> None:
     thread.start()
     started.wait(20)
     try:
-        assert end_holding(ProcessHolding(numbers[0], 1)) == -1
+        assert end_holding(ProcessHandle(numbers[0], 1)) == -1
     finally:
         over.set()
         thread.join()

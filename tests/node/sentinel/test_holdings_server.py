@@ -14,10 +14,10 @@ import pytest
 from real_nodes.real_processes import SLEEPS, close_sockets, forked, has_ended, turn_until, wait_until
 
 from quorate.adapters.process.proc import start_time_ticks, state_of
-from quorate.node.sentinel.holdings import Holdings
-from quorate.node.sentinel.holdings_server import HoldingsServer, LeftoversRemain
+from quorate.node.sentinel.holdings import HandleRegistry
+from quorate.node.sentinel.holdings_server import HandlesServer, LeftoversRemain
 from quorate.node.sentinel.processes import HOST_PREFIX, Child, Children
-from quorate.wire.holdings import Answer, LineSplitter, OtherHolding, ProcessHolding, Register, Release, encode
+from quorate.wire.holdings import Answer, LineSplitter, OtherHandle, ProcessHandle, Register, Release, encode
 
 BOOT = "boot-1"
 
@@ -30,10 +30,10 @@ class ServerUnderTest:
         self.selector = selectors.DefaultSelector()
         self.lease_held = True
         self.confirmed: list[str] = []
-        self.server = HoldingsServer(
-            Holdings(directory / "holdings", BOOT), self.selector, self._held, self.confirmed.append
+        self.server = HandlesServer(
+            HandleRegistry(directory / "holdings", BOOT), self.selector, self._held, self.confirmed.append
         )
-        self.server.holdings.begin_incarnation("1.a")
+        self.server.handles.begin_incarnation("1.a")
         self.children = Children(directory / "log", self._started, lambda child, status: None)
         self.stack = ExitStack()
         self.connection: socket.socket | None = None
@@ -48,10 +48,10 @@ class ServerUnderTest:
         self.selector.unregister(child.handle)
         self.children.reap(child.name, 0.0)
 
-    def process(self) -> ProcessHolding:
+    def process(self) -> ProcessHandle:
         """Start a process, as a resource host does."""
         pid = self.stack.enter_context(forked(*SLEEPS))
-        return ProcessHolding(pid, start_time_ticks(pid))
+        return ProcessHandle(pid, start_time_ticks(pid))
 
     def connect(self) -> socket.socket:
         path = self.directory / "holdings.sock"
@@ -127,22 +127,22 @@ def open_files() -> int:
 
 
 def test_holding_is_on_disk_when_it_is_granted(server: ServerUnderTest) -> None:
-    holding = server.process()
-    (answer,) = server.ask(Register(7, "shared", "web", holding))
+    handle = server.process()
+    (answer,) = server.ask(Register(7, "shared", "web", handle))
     assert answer == Answer(7, granted=True)
-    assert list(Holdings(server.directory / "holdings", BOOT).held) == [holding]
+    assert list(HandleRegistry(server.directory / "holdings", BOOT).held) == [handle]
 
 
 @pytest.mark.slow
 def test_changes_that_only_a_type_can_undo_prevent_the_proof_but_no_new_resource_host(server: ServerUnderTest) -> None:
-    process, changes = server.process(), OtherHolding("r")
+    process, changes = server.process(), OtherHandle("r")
     server.ask(Register(1, "shared", "r", process), Register(2, "shared", "r", changes))
     server.server.host_died("shared")
     turn_until(server.selector, lambda: server.server.is_clear_of("shared"))
-    assert list(server.server.holdings.held) == [changes]
+    assert list(server.server.handles.held) == [changes]
     server.server.end_all("1.a", server.children)
     with pytest.raises(LeftoversRemain, match="OtherHolding"):
-        HoldingsServer(Holdings(server.directory / "holdings", BOOT), server.selector, bool, print).end_leftovers()
+        HandlesServer(HandleRegistry(server.directory / "holdings", BOOT), server.selector, bool, print).end_leftovers()
     assert server.confirmed == []
 
 
@@ -151,7 +151,7 @@ def test_holding_is_refused_without_a_lease(server: ServerUnderTest) -> None:
     (answer,) = server.ask(Register(7, "shared", "web", server.process()))
     assert not answer.granted
     assert "lease" in answer.detail
-    assert server.server.holdings.held == {}
+    assert server.server.handles.held == {}
 
 
 def test_holding_is_refused_if_the_list_cannot_be_written(server: ServerUnderTest) -> None:
@@ -162,14 +162,14 @@ def test_holding_is_refused_if_the_list_cannot_be_written(server: ServerUnderTes
 
 
 def test_released_holding_leaves_the_list_and_can_be_released_again(server: ServerUnderTest) -> None:
-    holding = server.process()
+    handle = server.process()
     answers = server.ask(
-        Register(1, "shared", "web", holding),
-        Release(2, "shared", "web", holding),
-        Release(3, "shared", "web", holding),
+        Register(1, "shared", "web", handle),
+        Release(2, "shared", "web", handle),
+        Release(3, "shared", "web", handle),
     )
     assert [answer.granted for answer in answers] == [True, True, True]
-    assert Holdings(server.directory / "holdings", BOOT).held == {}
+    assert HandleRegistry(server.directory / "holdings", BOOT).held == {}
 
 
 def test_invalid_line_ends_the_connection_and_a_new_connection_works(server: ServerUnderTest) -> None:
@@ -182,9 +182,9 @@ def test_invalid_line_ends_the_connection_and_a_new_connection_works(server: Ser
 
 
 def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(server: ServerUnderTest) -> None:
-    holdings = [server.process() for _ in range(3)]
-    for holding in holdings:
-        server.server.holdings.add(holding, "shared")
+    handles = [server.process() for _ in range(3)]
+    for held in handles:
+        server.server.handles.add(held, "shared")
     server.children.keep(f"{HOST_PREFIX}shared", SLEEPS, 0.0)
     server.children.keep("service", SLEEPS, 0.0)
     host, service = server.children.running().values()
@@ -192,10 +192,10 @@ def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(serv
     assert server.confirmed == []
     turn_until(server.selector, lambda: bool(server.confirmed))
     assert server.confirmed == ["1.a"]
-    assert all(has_ended(holding.pid) for holding in holdings)
+    assert all(has_ended(handle.pid) for handle in handles)
     assert has_ended(host) or server.children.running().get(f"{HOST_PREFIX}shared") != host
     assert not has_ended(service)
-    assert server.server.holdings.held == {}
+    assert server.server.handles.held == {}
 
 
 def test_exit_status_of_a_resource_host_can_be_read_after_the_end_of_all_holdings(server: ServerUnderTest) -> None:
@@ -217,12 +217,12 @@ def test_end_is_confirmed_at_once_if_there_are_no_holdings(server: ServerUnderTe
 
 def test_end_that_was_requested_twice_is_confirmed_once(server: ServerUnderTest) -> None:
     before = open_files()
-    holding = server.process()
-    server.server.holdings.add(holding, "shared")
+    handle = server.process()
+    server.server.handles.add(handle, "shared")
     server.server.end_all("1.a", server.children)
     server.server.end_all("1.a", server.children)
     turn_until(server.selector, lambda: bool(server.confirmed))
-    assert has_ended(holding.pid)
+    assert has_ended(handle.pid)
     turn_until(server.selector, lambda: open_files() == before)  # both requests have learned of the end
     assert server.confirmed == ["1.a"]
 
@@ -231,7 +231,7 @@ def test_ending_all_holdings_leaves_no_file_descriptor_open(server: ServerUnderT
     server.server.end_all("1.a", server.children)
     before = open_files()
     for number in range(5):
-        server.server.holdings.add(server.process(), "shared")
+        server.server.handles.add(server.process(), "shared")
         server.server.end_all(f"1.{number}", server.children)
         turn_until(server.selector, lambda number=number: f"1.{number}" in server.confirmed)  # type: ignore[misc]
     assert open_files() == before
@@ -240,13 +240,13 @@ def test_ending_all_holdings_leaves_no_file_descriptor_open(server: ServerUnderT
 def test_holding_of_a_dead_host_stays_on_the_list_until_it_has_ended(server: ServerUnderTest) -> None:
     """If it left the list too early, the sentinel could confirm that everything has ended while it still exists."""
     mine, other = server.process(), server.process()
-    server.server.holdings.add(mine, "shared")
-    server.server.holdings.add(other, "own-1")
+    server.server.handles.add(mine, "shared")
+    server.server.handles.add(other, "own-1")
     server.server.host_died("shared")
-    assert mine in server.server.holdings.held or has_ended(mine.pid)
-    turn_until(server.selector, lambda: mine not in server.server.holdings.held)
+    assert mine in server.server.handles.held or has_ended(mine.pid)
+    turn_until(server.selector, lambda: mine not in server.server.handles.held)
     assert has_ended(mine.pid)
-    assert list(server.server.holdings.held) == [other]
+    assert list(server.server.handles.held) == [other]
     assert not has_ended(other.pid)
 
 
@@ -254,7 +254,7 @@ def test_holding_of_a_dead_host_stays_on_the_list_until_it_has_ended(server: Ser
 def test_new_host_must_wait_until_the_holdings_of_the_previous_host_have_ended(server: ServerUnderTest) -> None:
     """A new host reports that it runs nothing. The service concludes from this that everything has ended."""
     with hanging_process() as (pid, end):
-        server.server.holdings.add(ProcessHolding(pid, start_time_ticks(pid)), "shared")
+        server.server.handles.add(ProcessHandle(pid, start_time_ticks(pid)), "shared")
         assert server.server.is_clear_of("own-1")
         assert not server.server.is_clear_of("shared")
         before = open_files()
@@ -262,50 +262,50 @@ def test_new_host_must_wait_until_the_holdings_of_the_previous_host_have_ended(s
         assert open_files() == before, "it is waited for once"
         end()
         turn_until(server.selector, lambda: server.server.is_clear_of("shared"))
-    assert server.server.holdings.held == {}
+    assert server.server.handles.held == {}
 
 
 def test_dead_host_leaves_no_file_descriptor_open(server: ServerUnderTest) -> None:
     before = open_files()
-    server.server.holdings.add(server.process(), "shared")
+    server.server.handles.add(server.process(), "shared")
     server.server.host_died("shared")
-    turn_until(server.selector, lambda: not server.server.holdings.held)
+    turn_until(server.selector, lambda: not server.server.handles.held)
     assert open_files() == before
 
 
 # ---------------------------------------------------------------- holdings of a former sentinel
 
 
-def restarted(directory: Path, boot: str = BOOT) -> HoldingsServer:
-    return HoldingsServer(
-        Holdings(directory / "holdings", boot), selectors.DefaultSelector(), lambda: False, lambda number: None
+def restarted(directory: Path, boot: str = BOOT) -> HandlesServer:
+    return HandlesServer(
+        HandleRegistry(directory / "holdings", boot), selectors.DefaultSelector(), lambda: False, lambda number: None
     )
 
 
 def test_holdings_of_a_previous_sentinel_are_ended_and_their_end_is_confirmed(server: ServerUnderTest) -> None:
-    holding = server.process()
-    server.server.holdings.add(holding, "shared")
+    handle = server.process()
+    server.server.handles.add(handle, "shared")
     assert restarted(server.directory).end_leftovers() == "1.a"
-    assert has_ended(holding.pid)
-    assert Holdings(server.directory / "holdings", BOOT).held == {}
+    assert has_ended(handle.pid)
+    assert HandleRegistry(server.directory / "holdings", BOOT).held == {}
 
 
 def test_after_a_reboot_no_process_is_killed_and_no_end_is_confirmed(server: ServerUnderTest) -> None:
-    holding = server.process()
-    server.server.holdings.add(holding, "shared")
+    handle = server.process()
+    server.server.handles.add(handle, "shared")
     assert restarted(server.directory, "boot-2").end_leftovers() == ""
-    assert not has_ended(holding.pid)
+    assert not has_ended(handle.pid)
 
 
 def test_process_with_a_reused_pid_is_not_killed_at_the_start(server: ServerUnderTest) -> None:
-    holding = server.process()
-    server.server.holdings.add(ProcessHolding(holding.pid, holding.start_time_ticks + 1), "shared")
+    handle = server.process()
+    server.server.handles.add(ProcessHandle(handle.pid, handle.start_time_ticks + 1), "shared")
     assert restarted(server.directory).end_leftovers() == "1.a"
-    assert not has_ended(holding.pid)
+    assert not has_ended(handle.pid)
 
 
 def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: ServerUnderTest) -> None:
-    server.server.holdings.add(server.process(), "shared")
+    server.server.handles.add(server.process(), "shared")
     path = server.directory / "holdings"
     path.write_bytes(path.read_bytes()[:-9])
     assert restarted(server.directory).end_leftovers() == ""
@@ -315,7 +315,7 @@ def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: Server
 @pytest.mark.slow
 def test_start_fails_if_a_process_of_a_previous_sentinel_does_not_end(server: ServerUnderTest) -> None:
     with hanging_process() as (pid, _):
-        server.server.holdings.add(ProcessHolding(pid, start_time_ticks(pid)), "shared")
+        server.server.handles.add(ProcessHandle(pid, start_time_ticks(pid)), "shared")
         with pytest.raises(LeftoversRemain, match=str(pid)):
             restarted(server.directory).end_leftovers()
-        assert len(Holdings(server.directory / "holdings", BOOT).held) == 1
+        assert len(HandleRegistry(server.directory / "holdings", BOOT).held) == 1

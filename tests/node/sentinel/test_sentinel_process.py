@@ -87,7 +87,7 @@ def test_node_forms_its_cluster_stops_cleanly_and_can_start_again(node: Node) ->
     assert node.wait_ended() == 0
     node.until(lambda: node.processes() == {})  # the helper of a resource host ends when it notices the host's end
     assert not node.file_paths.sentinel_socket.exists()
-    assert not node.file_paths.holdings_socket.exists()
+    assert not node.file_paths.handles_socket.exists()
 
     node.form(epoch=2)
 

@@ -24,9 +24,9 @@ def in_force(intent: GroupIntent, assignment: Assignment | None, wall_s: float) 
     return {resource: one for resource, one in held if one.number == assignment.number and not one.has_ended(wall_s)}
 
 
-def next_resource_maintenance_end_s(holding: Mapping[str, ResourceMaintenance]) -> float | None:
+def next_resource_maintenance_end_s(active: Mapping[str, ResourceMaintenance]) -> float | None:
     """Return the wall-clock time at which the first of these maintenances expires; None if none does."""
-    return min((one.until_s for one in holding.values() if one.until_s), default=None)
+    return min((one.until_s for one in active.values() if one.until_s), default=None)
 
 
 def maintained(view: ClusterView, group: str, wall_s: float) -> Mapping[str, ResourceMaintenance]:

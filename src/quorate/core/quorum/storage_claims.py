@@ -106,7 +106,7 @@ class StorageControl:
         self.timings = timings
         self.lock_ends_with_holder = lock_ends_with_holder
         self.mode: ControlMode = "stay"
-        self.holding = False
+        self.has_control = False
         self.runs = False
         """True if this node runs the etcd member on the quorum storage."""
         self.can_run = True
@@ -136,7 +136,7 @@ class StorageControl:
 
     def claimed(self, sent_at: float, now: float) -> None:
         """Record that this node controls the quorum storage, by a claim that was sent at `sent_at`."""
-        self.holding, self._claimed_at, self._renewed_at = True, now, sent_at
+        self.has_control, self._claimed_at, self._renewed_at = True, now, sent_at
         self._lease_seen, self._failed_starts, self._start_at = False, 0, now
 
     def refused(self, now: float) -> None:
@@ -164,7 +164,7 @@ class StorageControl:
 
     def control_released(self, now: float) -> None:
         """Record that this node has given up control of the quorum storage."""
-        self.holding = False
+        self.has_control = False
         self._claim_status, self._look_at, self._still_since = None, now, now
         self._hold_off_until = now + 10 * self.timings.heartbeat_s
 
@@ -172,11 +172,11 @@ class StorageControl:
 
     def step(self, now: float, lease_until: float) -> ControlAction | None:
         """Return the next action about the quorum storage; None if no action is due before `deadline`."""
-        return self._keep(now, lease_until) if self.holding else self._watch(now)
+        return self._keep(now, lease_until) if self.has_control else self._watch(now)
 
     def deadline(self, now: float) -> float:
         """Return the latest time at which `step` must be called again."""
-        if not self.holding:
+        if not self.has_control:
             return self._look_at
         return min(self._renew_at(), self.expires_at, now + self.timings.heartbeat_s)
 

@@ -15,7 +15,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
 from quorate.resource_host.facilities.authority import DerivedAuthority
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.resource_host.facilities.processes import HostedProcesses
 from quorate.resource_host.facilities.program_socket import ProgramSocket
@@ -37,7 +37,7 @@ class LabContext(RecordingContext):
     ) -> None:
         super().__init__(properties, secrets)
         self.has_lease = True
-        holdings = HoldingsClient("trial", None)
+        handles = HandlesClient("trial", None)
         environment = {"QUORATE_TOKEN": "1", "QUORATE_RESOURCE": self.resource_id, "QUORATE_RESOURCE_NAME": self.name}
         environment["QUORATE_NODE"] = NODE
         self._cluster = TrialCluster(properties)
@@ -45,17 +45,17 @@ class LabContext(RecordingContext):
         self.processes = HostedProcesses(
             self.resource_id,
             launcher,
-            holdings,
+            handles,
             self._lease_is_valid,
             lambda: environment,
             self.lines.append,
             self.socket,
         )
         self.address_table = AddressTable(None)
-        self.addresses = HostedAddresses(self.resource_id, self.address_table, holdings, self._lease_is_valid, self.log)
-        self.units = HostedUnits(self.resource_id, holdings, self._lease_is_valid)
+        self.addresses = HostedAddresses(self.resource_id, self.address_table, handles, self._lease_is_valid, self.log)
+        self.units = HostedUnits(self.resource_id, handles, self._lease_is_valid)
         self.mounts = HostedMounts(
-            self.resource_id, holdings, self._lease_is_valid, self.lines.append, self._cluster.answer
+            self.resource_id, handles, self._lease_is_valid, self.lines.append, self._cluster.answer
         )
         self.stored_values = HostedValues(self._cluster.answer)
         key = os.urandom(HEARTBEAT_KEY_BYTES)

@@ -76,7 +76,7 @@ class FilePaths:
         """The parent of the etcd members' data directories."""
         self.replica_keys: Final = (self.run / "postgresql", self.run / "redis")
         """The directories with the keys of PostgreSQL and Redis servers. Each server start rewrites them."""
-        self.holdings: Final = self.run / "holdings"
+        self.handles: Final = self.run / "holdings"
         """The list of the resource hosts' processes and addresses, which the sentinel needs to kill or remove them.
 
         The file is in memory because a reboot clears everything on the list. A hung disk would also block the
@@ -108,7 +108,7 @@ class FilePaths:
         """The socket on which the daemon listens for the web console."""
         self.quorum_socket: Final = self.run / "quorum.sock"
         """The socket on which the quorum storage process listens for the daemon."""
-        self.holdings_socket: Final = self.run / "holdings.sock"
+        self.handles_socket: Final = self.run / "holdings.sock"
         """The socket on which the sentinel listens for resource hosts."""
         self.hosts: Final = self.run / "hosts"
         """The directory with one socket for each resource host."""

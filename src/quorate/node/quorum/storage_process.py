@@ -147,7 +147,7 @@ class QuorumStorageProcess:
             loop.add_signal_handler(number, self._end)
         await self._server.start()
         try:
-            while not (self._ending and (self._storage_control is None or not self._storage_control.holding)):
+            while not (self._ending and (self._storage_control is None or not self._storage_control.has_control)):
                 self._take_order()
                 await self._step()
         finally:
@@ -178,7 +178,7 @@ class QuorumStorageProcess:
         )
         if same:
             self._order = order
-        elif self._storage_control is None or not self._storage_control.holding:
+        elif self._storage_control is None or not self._storage_control.has_control:
             self._order = order
             self._open(order)
         if self._storage_control is not None:

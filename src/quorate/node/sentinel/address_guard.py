@@ -14,9 +14,9 @@ from typing import Final
 
 from quorate.adapters.kernel.packet_filter import AddressGuard, GuardError, GuardMissing
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import Holdings
+from quorate.node.sentinel.holdings import HandleRegistry
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.holdings import AddressHolding
+from quorate.wire.holdings import AddressHandle
 
 TABLE: Final = "quorate"
 
@@ -24,8 +24,8 @@ TABLE: Final = "quorate"
 class SentinelAddressGuard:
     """Controls the address guard for the sentinel. There is none without root, or if the settings disable it."""
 
-    def __init__(self, holdings: Holdings, *, wanted: bool) -> None:
-        self._holdings = holdings
+    def __init__(self, handles: HandleRegistry, *, wanted: bool) -> None:
+        self._handles = handles
         self._guard: AddressGuard | None = None
         if not wanted or os.geteuid() != 0:
             return
@@ -55,8 +55,8 @@ class SentinelAddressGuard:
                 self._guard.renew(left_ms)
             except GuardMissing:
                 self._guard.install()
-                for held in self._holdings.held:
-                    if isinstance(held, AddressHolding):
+                for held in self._handles.held:
+                    if isinstance(held, AddressHandle):
                         self._guard.protect(held.address)
                 self._guard.renew(left_ms)
         except (GuardError, OSError) as problem:

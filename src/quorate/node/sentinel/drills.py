@@ -16,8 +16,8 @@ from typing import Final
 
 from quorate.adapters.kernel.packet_filter import GuardError, Isolation
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import Holdings, end_holding
-from quorate.wire.holdings import ProcessHolding
+from quorate.node.sentinel.holdings import HandleRegistry, end_holding
+from quorate.wire.holdings import ProcessHandle
 from quorate.wire.sentinel_channel import CarryOutDrill
 
 TABLE: Final = "quorate_drill"
@@ -28,9 +28,9 @@ MAX_ISOLATION_MS: Final = 120_000
 class DrillRunner:
     """Executes drills on this node and cleans up after them."""
 
-    def __init__(self, holdings: Holdings) -> None:
+    def __init__(self, handles: HandleRegistry) -> None:
         """Remove any packet filter that a previous sentinel left during a drill."""
-        self._holdings = holdings
+        self._handles = handles
         self._ends_at = 0.0
         self._remove_filter()
 
@@ -39,10 +39,10 @@ class DrillRunner:
         match drill.kind:
             case "crash":
                 log(f"drill: the processes of resource {drill.resource} are killed")
-                for holding, resource in list(self._holdings.resources.items()):
-                    if resource == drill.resource and isinstance(holding, ProcessHolding):
+                for handle, resource in list(self._handles.resources.items()):
+                    if resource == drill.resource and isinstance(handle, ProcessHandle):
                         with contextlib.suppress(OSError):
-                            if (handle := end_holding(holding)) >= 0:
+                            if (handle := end_holding(handle)) >= 0:
                                 os.close(handle)
             case "isolate":
                 duration_ms = min(max(drill.duration_ms, 1), MAX_ISOLATION_MS)

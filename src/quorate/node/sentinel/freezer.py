@@ -29,14 +29,14 @@ from quorate.core.authority.messages import GroupLimit
 from quorate.files import control_groups
 from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import Holdings, close_handle, in_ending_order
+from quorate.node.sentinel.holdings import HandleRegistry, close_handle, in_ending_order
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.holdings import (
-    AddressHolding,
+    AddressHandle,
     CgroupHandle,
     Holding,
-    ProcessHolding,
-    UnitHolding,
+    ProcessHandle,
+    UnitHandle,
 )
 from quorate.wire.lease_page import LeaseWriter, address_lifetime_s
 
@@ -49,7 +49,7 @@ SEARCH_S: Final = 1.0
 FEW_ADDRESSES: Final = 50
 """Up to this many addresses, removing them is faster than having the address guard block them."""
 
-_PROGRAMS: Final = (ProcessHolding, CgroupHandle, UnitHolding)
+_PROGRAMS: Final = (ProcessHandle, CgroupHandle, UnitHandle)
 
 
 class CannotSuspend(OSError):
@@ -63,10 +63,10 @@ class Freezer:
     """
 
     def __init__(
-        self, group: Path, holdings: Holdings, page: LeaseWriter, on_settled: Callable[[frozenset[str]], None]
+        self, group: Path, handles: HandleRegistry, page: LeaseWriter, on_settled: Callable[[frozenset[str]], None]
     ) -> None:
         self._group = group
-        self._holdings = holdings
+        self._handles = handles
         self._page = page
         self._on_settled = on_settled
         self._resources_of: dict[str, tuple[str, ...]] = {}
@@ -75,11 +75,11 @@ class Freezer:
         """The resources of each group that stays frozen."""
         self._ending: dict[Holding, int] = {}
         """The handles being terminated, each with a descriptor that becomes readable when it is time to retry."""
-        self._removed: set[AddressHolding] = set()
+        self._removed: set[AddressHandle] = set()
         self._lost_routes: list[StaticRoute] = []
         """The routes that the kernel has deleted or changed together with the removed addresses."""
-        self._frozen_units: set[UnitHolding] = set()
-        self._forbidden: set[UnitHolding] = set()
+        self._frozen_units: set[UnitHandle] = set()
+        self._forbidden: set[UnitHandle] = set()
         self._is_settled = False
         self._check_at = self._search_at = 0.0
 
@@ -112,7 +112,7 @@ class Freezer:
             if boot_time_s() >= order.freeze_by:
                 raise CannotSuspend("this machine was too slow to freeze the resource hosts")
             self._stop_programs()
-            addresses = [held for held in self._holdings.held if isinstance(held, AddressHolding)]
+            addresses = [held for held in self._handles.held if isinstance(held, AddressHandle)]
             routes = static_routes() if addresses else []
             if routes is None:
                 log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
@@ -122,7 +122,7 @@ class Freezer:
         self._remove_addresses()
         left = set(static_routes() or ()) if routes else set()
         self._lost_routes = [route for route in routes or () if route not in left]
-        self._end_others(self._holdings.held)
+        self._end_others(self._handles.held)
         self._is_settled, self._check_at = False, 0.0
         log(f"{FREEZES}: {len(self._kept)}; all other groups are killed")
 
@@ -130,7 +130,7 @@ class Freezer:
         """Start killing all frozen groups except these."""
         log(f"frozen groups that have reached suspend_limit_s and are killed: {len(self._kept.keys() - groups)}")
         self._kept = {group: resources for group, resources in self._kept.items() if group in groups}
-        self._end_others(self._holdings.held)
+        self._end_others(self._handles.held)
         self._is_settled = False
 
     def check(self, now: float) -> None:
@@ -151,7 +151,7 @@ class Freezer:
             return
         self._stop_programs()  # a resource host may have acted until it was frozen
         self._remove_addresses()
-        self._end_others(self._holdings.held)
+        self._end_others(self._handles.held)
         if not self._ending and all(control_groups.is_frozen(_directory_of(held)) for held in self._frozen_units):
             self._is_settled, self._search_at = True, now + SEARCH_S
             self._on_settled(frozenset(self._kept))
@@ -161,23 +161,23 @@ class Freezer:
         inside = set(control_groups.processes_in(self._group))
         self._require_nothing_outside(inside)
         self._give_up([held for held in self._of_kept() if not self._freeze(held, inside)])
-        self._end_others([held for held in self._holdings.held if isinstance(held, _PROGRAMS)])
+        self._end_others([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
 
-    def _give_up(self, holdings: Iterable[Holding]) -> None:
+    def _give_up(self, handles: Iterable[Holding]) -> None:
         """Exclude the groups of these handles from the suspension."""
-        resources = {self._holdings.resources.get(held) for held in holdings}
+        resources = {self._handles.resources.get(held) for held in handles}
         self._kept = {group: own for group, own in self._kept.items() if resources.isdisjoint(own)}
 
     def _freeze(self, held: Holding, inside: set[int]) -> bool:
         """Freeze a handle that is outside the frozen cgroup. Return False if it must be terminated instead."""
         match held:
-            case AddressHolding():
+            case AddressHandle():
                 return True
-            case ProcessHolding(pid=pid):
+            case ProcessHandle(pid=pid):
                 return pid in inside or not self._runs_outside(pid)
             case CgroupHandle(folder=directory):
                 return Path(directory).is_relative_to(self._group)
-            case UnitHolding(unit=unit, may_freeze=True):
+            case UnitHandle(unit=unit, may_freeze=True):
                 if permission_path(unit).exists():
                     self._forbidden.add(held)
                     forbid_start(unit)
@@ -198,20 +198,20 @@ class Freezer:
         )
 
     def _remove_addresses(self) -> None:
-        if addresses := [held for held in self._holdings.held if isinstance(held, AddressHolding)]:
+        if addresses := [held for held in self._handles.held if isinstance(held, AddressHandle)]:
             with contextlib.closing(RouteSocket()) as route:
                 self._removed.update(held for held in addresses if route.delete_address(_on_interface(held)))
 
     def _of_kept(self) -> list[Holding]:
         kept = {resource for resources in self._kept.values() for resource in resources}
-        return [held for held in self._holdings.held if self._holdings.resources.get(held) in kept]
+        return [held for held in self._handles.held if self._handles.resources.get(held) in kept]
 
-    def _end_others(self, holdings: Iterable[Holding]) -> None:
+    def _end_others(self, handles: Iterable[Holding]) -> None:
         """Start terminating those of these handles that do not stay frozen."""
         kept = set(self._of_kept())
-        for held in in_ending_order(holdings):
-            if held not in kept and held not in self._ending and not isinstance(held, AddressHolding):
-                handle = self._holdings.end(held)
+        for held in in_ending_order(handles):
+            if held not in kept and held not in self._ending and not isinstance(held, AddressHandle):
+                handle = self._handles.end(held)
                 if handle >= 0:
                     self._ending[held] = handle
 
@@ -231,13 +231,13 @@ class Freezer:
         The resource hosts are thawed before the units, because they kill the units if the sentinel hangs.
         """
         assert self._frozen_at is not None
-        self._holdings.forget_stops(has_hosts=True)
+        self._handles.forget_stops(has_hosts=True)
         kept = self._of_kept()
         with kernel.killed_at(by):
             lifetime_s = math.ceil(address_lifetime_s(by - boot_time_s()))
             with contextlib.closing(RouteSocket()) as route:
                 for held in kept:
-                    if isinstance(held, AddressHolding) and held in self._removed:
+                    if isinstance(held, AddressHandle) and held in self._removed:
                         with contextlib.suppress(OSError):  # the resource host waits for the interface
                             route.add_address(_on_interface(held), lifetime_s)
             restore_routes(self._lost_routes)
@@ -265,9 +265,9 @@ class Freezer:
         self._removed, self._frozen_units, self._forbidden = set(), set(), set()
 
 
-def _directory_of(unit: UnitHolding) -> Path:
+def _directory_of(unit: UnitHandle) -> Path:
     return control_groups.cgroup_directory(unit.control_group)
 
 
-def _on_interface(held: AddressHolding) -> InterfaceAddress:
+def _on_interface(held: AddressHandle) -> InterfaceAddress:
     return InterfaceAddress(held.interface_index, held.address, held.prefix_length)

@@ -35,22 +35,22 @@ from quorate.node.sentinel.agent_stop import AgentStop
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.holdings import (
-    AddressHolding,
-    BadHoldingMessage,
+    AddressHandle,
+    BadHandleMessage,
     CgroupHandle,
-    FileSystemHolding,
+    FileSystemHandle,
     Holding,
-    NetworkFileSystemHolding,
-    OtherHolding,
-    ProcessHolding,
-    ReplicatedDiskHolding,
-    UnitHolding,
+    NetworkFileSystemHandle,
+    OtherHandle,
+    ProcessHandle,
+    ReplicatedDiskHandle,
+    UnitHandle,
     holding_from_json,
     holding_to_json,
 )
 
 
-class Holdings:
+class HandleRegistry:
     """The list of the handles that resources currently use, and of the node incarnation that started them."""
 
     def __init__(self, path: Path, boot_id: str, agents: AgentStop | None = None) -> None:
@@ -82,7 +82,7 @@ class Holdings:
                 self.resources = {own: str(item["resource_id"]) for own, item in items}
         except FileNotFoundError:
             return
-        except (ValueError, KeyError, TypeError, RecursionError, BadHoldingMessage):
+        except (ValueError, KeyError, TypeError, RecursionError, BadHandleMessage):
             # A corrupt list may or may not predate the last reboot. So the sentinel must not confirm that everything on
             # it is gone.
             self.same_boot = False
@@ -107,23 +107,23 @@ class Holdings:
         if self._is_outdated:
             self._write()
 
-    def add(self, holding: Holding, host: str, resource: str = "") -> None:
+    def add(self, handle: Holding, host: str, resource: str = "") -> None:
         """Add a handle before a resource host starts or adds it. Raises OSError if the list cannot be written."""
-        if isinstance(holding, FileSystemHolding):
-            forget_end(holding.number)
-        self.held[holding] = host
-        self.resources[holding] = resource
+        if isinstance(handle, FileSystemHandle):
+            forget_end(handle.number)
+        self.held[handle] = host
+        self.resources[handle] = resource
         self._write()
 
-    def remove(self, holding: Holding) -> None:
+    def remove(self, handle: Holding) -> None:
         """Remove a handle that no longer exists."""
-        self.resources.pop(holding, None)
-        if self.held.pop(holding, None) is not None:
+        self.resources.pop(handle, None)
+        if self.held.pop(handle, None) is not None:
             self._try_write()
 
     def rename_host(self, host: str, new_name: str) -> None:
         """Move the handles of a resource host to its new name."""
-        self.held = {holding: new_name if owner == host else owner for holding, owner in self.held.items()}
+        self.held = {handle: new_name if owner == host else owner for handle, owner in self.held.items()}
         self._try_write()
 
     def clear(self) -> None:
@@ -139,19 +139,19 @@ class Holdings:
         if self._agents is not None:
             self._agents.forget(has_hosts=has_hosts)
 
-    def end(self, holding: Holding) -> int:
+    def end(self, handle: Holding) -> int:
         """Start terminating a handle, like `end_holding`. For an agent's changes, call its `stop`."""
-        if not isinstance(holding, OtherHolding) or self._agents is None:
-            return end_holding(holding)
-        if self._agents.has_stopped(holding.resource):
+        if not isinstance(handle, OtherHandle) or self._agents is None:
+            return end_holding(handle)
+        if self._agents.has_stopped(handle.resource):
             return -1
         # The first call starts no process: everything else must be killed or frozen within G.
-        if holding in self._waiting_agents and self._agents.is_due:
-            others = (held for held in (*reversed(self.held), holding) if isinstance(held, OtherHolding))
+        if handle in self._waiting_agents and self._agents.is_due:
+            others = (held for held in (*reversed(self.held), handle) if isinstance(held, OtherHandle))
             resources = dict.fromkeys(held.resource for held in others)
             if not any(_still_runs(held) for held, own in self.resources.items() if own in resources):
                 self._agents.begin(resources)
-        self._waiting_agents.add(holding)
+        self._waiting_agents.add(handle)
         return kernel.timer(AGENT_STOP_CHECK_S)
 
     def _try_write(self) -> None:
@@ -172,18 +172,18 @@ class Holdings:
         temporary.replace(self._path)  # no fsync: the file must survive processes, not the machine
 
 
-def _still_runs(holding: Holding) -> bool:
+def _still_runs(handle: Holding) -> bool:
     """Kill a handle's processes. Return True if one is left, which could redo what `stop` has undone."""
-    handle = end_holding(holding) if isinstance(holding, ProcessHolding | CgroupHandle) else -1
+    handle = end_holding(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
     if handle >= 0:
         os.close(handle)
     return handle >= 0
 
 
 @functools.lru_cache(maxsize=2048)
-def _entry(holding: Holding, host: str, resource: str) -> str:
+def _entry(handle: Holding, host: str, resource: str) -> str:
     """Return one entry of the list as JSON. The whole list is written at each start of a program."""
-    return json.dumps({"holding": holding_to_json(holding), "host": host, "resource_id": resource})
+    return json.dumps({"holding": holding_to_json(handle), "host": host, "resource_id": resource})
 
 
 def in_ending_order(held: Iterable[Holding]) -> list[Holding]:
@@ -192,8 +192,8 @@ def in_ending_order(held: Iterable[Holding]) -> list[Holding]:
     If ext4 is shut down during a write, the kernel can tell the program that lost data is on disk. So the program is
     killed first, before it can acknowledge that data to anybody.
     """
-    last = (FileSystemHolding, NetworkFileSystemHolding, ReplicatedDiskHolding)
-    return sorted(held, key=lambda holding: isinstance(holding, last))
+    last = (FileSystemHandle, NetworkFileSystemHandle, ReplicatedDiskHandle)
+    return sorted(held, key=lambda handle: isinstance(handle, last))
 
 
 CGROUP_CHECK_S: Final = 0.005
@@ -206,55 +206,55 @@ NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 """The errors of pidfd_open for a PID that is unused or now belongs to a thread. For a thread, kernels differ."""
 
 
-def end_holding(holding: Holding) -> int:
+def end_holding(handle: Holding) -> int:
     """Start terminating one handle: kill the process, delete the address, or shut down the file system.
 
     Return -1 if it no longer exists. Otherwise return a descriptor, and call this function again when that becomes
     readable: a file system may still be in use after the process that should shut it down has exited. Raises OSError if
     the handle may still exist and cannot be terminated. The sentinel must then not confirm that everything is gone.
     """
-    match holding:
-        case AddressHolding(interface_index=index, address=address, prefix_length=length):
+    match handle:
+        case AddressHandle(interface_index=index, address=address, prefix_length=length):
             delete_address(index, address, length)  # an interface that was removed took the address with it
             return -1
-        case ProcessHolding():
-            return _end_process(holding)
+        case ProcessHandle():
+            return _end_process(handle)
         case CgroupHandle():
-            return -1 if end_control_group(Path(holding.folder)) else kernel.timer(CGROUP_CHECK_S)
-        case UnitHolding():
-            return _end_unit(holding)
-        case FileSystemHolding():
-            return end_file_system(holding.device, holding.number)
-        case NetworkFileSystemHolding():
-            return end_network_file_system(holding.source)
-        case ReplicatedDiskHolding():
-            return end_replicated_disk(holding.minor)
-        case OtherHolding():
+            return -1 if end_control_group(Path(handle.folder)) else kernel.timer(CGROUP_CHECK_S)
+        case UnitHandle():
+            return _end_unit(handle)
+        case FileSystemHandle():
+            return end_file_system(handle.device, handle.number)
+        case NetworkFileSystemHandle():
+            return end_network_file_system(handle.source)
+        case ReplicatedDiskHandle():
+            return end_replicated_disk(handle.minor)
+        case OtherHandle():
             # Without the resource type, only a reboot undoes it. This pidfd never becomes readable.
             return os.pidfd_open(os.getpid())
 
 
-def _end_unit(holding: UnitHolding) -> int:
+def _end_unit(handle: UnitHandle) -> int:
     """Kill a unit. If it has a stop list, start a program that lets systemd stop it instead."""
     try:
-        stop_list = stop_list_path(holding.unit).open("rb")
+        stop_list = stop_list_path(handle.unit).open("rb")
     except FileNotFoundError:
-        return end_unit(holding.unit, holding.control_group)
-    forbid_start(holding.unit)
+        return end_unit(handle.unit, handle.control_group)
+    forbid_start(handle.unit)
     with stop_list:
         try:
             fcntl.flock(stop_list, fcntl.LOCK_EX | fcntl.LOCK_NB)  # the program inherits this lock
         except BlockingIOError:
             return kernel.timer(UNIT_STOP_CHECK_S)
-        words = python_module("quorate.resource_host.facilities.unit_stop", holding.unit)
+        words = python_module("quorate.resource_host.facilities.unit_stop", handle.unit)
         lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
         pid = os.posix_spawn(words[0], words, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
         return os.pidfd_open(pid)
 
 
-def _end_process(holding: ProcessHolding) -> int:
+def _end_process(handle: ProcessHandle) -> int:
     try:
-        handle = os.pidfd_open(holding.pid)
+        handle = os.pidfd_open(handle.pid)
     except OSError as problem:
         if problem.errno in NO_SUCH_PROCESS:
             return -1
@@ -263,7 +263,7 @@ def _end_process(holding: ProcessHolding) -> int:
         poll = select.poll()
         poll.register(handle, select.POLLIN)
         # A readable pidfd means that the whole process has exited, but has not been reaped yet.
-        if poll.poll(0) or start_time_ticks(holding.pid) != holding.start_time_ticks:
+        if poll.poll(0) or start_time_ticks(handle.pid) != handle.start_time_ticks:
             os.close(handle)
             return -1
         signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a registered process

@@ -15,12 +15,12 @@ from pathlib import Path
 from typing import Final
 
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import Holdings, close_handle, end_holding, in_ending_order
+from quorate.node.sentinel.holdings import HandleRegistry, close_handle, end_holding, in_ending_order
 from quorate.node.sentinel.processes import HOST_PREFIX, Children
 from quorate.node.sentinel.service_connection import listen
 from quorate.runtime.clock import boot_time_s
 from quorate.wire import holdings as messages
-from quorate.wire.holdings import Holding, OtherHolding
+from quorate.wire.holdings import Holding, OtherHandle
 
 LEFTOVERS_TIMEOUT_S: Final = 2.0
 LEFTOVERS_RETRY_S: Final = 1.0
@@ -35,7 +35,7 @@ class LeftoversRemain(Exception):
     """A process or address of a previous incarnation still exists."""
 
 
-class HoldingsServer:
+class HandlesServer:
     """Registers the processes and addresses of one node's resources, and terminates them.
 
     `held` returns True if resource hosts may start something. `ended` is called when all processes and addresses of an
@@ -45,13 +45,13 @@ class HoldingsServer:
 
     def __init__(
         self,
-        holdings: Holdings,
+        handles: HandleRegistry,
         selector: selectors.BaseSelector,
         held: Callable[[], bool],
         ended: Callable[[str], None],
         host_of: Callable[[int], str] = lambda _: "",
     ) -> None:
-        self.holdings = holdings
+        self.handles = handles
         self._selector = selector
         self._lease_is_valid = held
         self._on_all_ended = ended
@@ -87,7 +87,7 @@ class HoldingsServer:
             data = connection.recv(1 << 16)
             if answers := self._answer_all(splitter.feed(data), _process_of(connection)) if data else []:
                 connection.sendall(b"".join(map(messages.encode, answers)))
-        except (OSError, messages.BadHoldingMessage):
+        except (OSError, messages.BadHandleMessage):
             data = b""
         if not data:
             del self._connections[connection]
@@ -97,7 +97,7 @@ class HoldingsServer:
     def _answer_all(self, received: list[messages.HoldingMessage], process: int) -> list[messages.Answer]:
         """Respond to all requests that arrived together, and write the list of handles only once."""
         try:
-            with self.holdings.written_once():
+            with self.handles.written_once():
                 return [answer for message in received if (answer := self._answer(message, process)) is not None]
         except OSError as problem:
             asked = [message for message in received if isinstance(message, messages.Register | messages.Release)]
@@ -105,16 +105,16 @@ class HoldingsServer:
 
     def _answer(self, message: messages.HoldingMessage, process: int) -> messages.Answer | None:
         match message:
-            case messages.Register(request_id=request, host=host, resource_id=resource, holding=holding):
+            case messages.Register(request_id=request, host=host, resource_id=resource, holding=handle):
                 if not self._lease_is_valid():
                     return messages.Answer(request, granted=False, detail="this node has no lease")
                 try:
-                    self.holdings.add(holding, self._host_of(process) or host, resource)
+                    self.handles.add(handle, self._host_of(process) or host, resource)
                 except OSError as problem:
                     return messages.Answer(request, granted=False, detail=str(problem))
                 return messages.Answer(request, granted=True)
-            case messages.Release(request_id=request, holding=holding):
-                self.holdings.remove(holding)
+            case messages.Release(request_id=request, holding=handle):
+                self.handles.remove(handle)
                 return messages.Answer(request, granted=True)
             case messages.Answer():
                 return None
@@ -155,15 +155,15 @@ class HoldingsServer:
                 close_handle(handle)
             if boot_time_s() >= deadline:
                 raise LeftoversRemain(f"still in use: {', '.join(map(str, ending.values()))}")
-        self.holdings.clear()
-        return self.holdings.incarnation if self.holdings.same_boot else ""
+        self.handles.clear()
+        return self.handles.incarnation if self.handles.same_boot else ""
 
     def _begin_to_end_leftovers(self) -> dict[int, Holding]:
         """Start terminating everything on the list. Return what may still exist, by the descriptor to wait on."""
         ending: dict[int, Holding] = {}
-        for held in in_ending_order(self.holdings.held):
+        for held in in_ending_order(self.handles.held):
             try:
-                handle = self.holdings.end(held)
+                handle = self.handles.end(held)
             except OSError as problem:
                 raise LeftoversRemain(f"{held} cannot be stopped: {problem}") from problem
             if handle >= 0:
@@ -186,8 +186,8 @@ class HoldingsServer:
 
     def _end_held(self) -> dict[int, Callable[[int], None]]:
         """Start terminating everything on the list. Return the descriptors to wait on, each with its close function."""
-        ordered = in_ending_order(self.holdings.held)
-        return {handle: close_handle for held in ordered if (handle := self.holdings.end(held)) >= 0}
+        ordered = in_ending_order(self.handles.held)
+        return {handle: close_handle for held in ordered if (handle := self.handles.end(held)) >= 0}
 
     def _wait_for_ends(self, incarnation: str, handles: dict[int, Callable[[int], None]]) -> None:
         self._pending_handles[incarnation] = waiting = set(handles)
@@ -211,15 +211,15 @@ class HoldingsServer:
 
     def _finish_ending(self, incarnation: str) -> None:
         del self._pending_handles[incarnation]
-        self.holdings.clear()
+        self.handles.clear()
         log(f"all programs and addresses of incarnation {incarnation} are gone")
         self._on_all_ended(incarnation)
 
     def is_clear_of(self, host: str) -> bool:
         """Return True if a dead resource host has left no process or address. Retry terminating any that remain."""
         self.host_died(host)
-        left = (held for held, owner in self.holdings.held.items() if owner == host)
-        return all(isinstance(held, OtherHolding) and not self.is_ending for held in left)
+        left = (held for held, owner in self.handles.held.items() if owner == host)
+        return all(isinstance(held, OtherHandle) and not self.is_ending for held in left)
 
     @property
     def is_ending(self) -> bool:
@@ -235,9 +235,9 @@ class HoldingsServer:
             return
         left = [
             held
-            for held, owner in self.holdings.held.items()
+            for held, owner in self.handles.held.items()
             # The next resource host starts the resource again here, and its type first removes what was left.
-            if owner == host and held not in self._ending_holdings and not isinstance(held, OtherHolding)
+            if owner == host and held not in self._ending_holdings and not isinstance(held, OtherHandle)
         ]
         for held in left:
             self._end_left_holding(held)
@@ -252,7 +252,7 @@ class HoldingsServer:
             self._ending_holdings.add(held)
             self._selector.register(handle, selectors.EVENT_READ, self._removal_handler(held, handle))
         else:
-            self.holdings.remove(held)
+            self.handles.remove(held)
 
     def _removal_handler(self, held: messages.Holding, handle: int) -> Callable[[], None]:
         def on_end() -> None:

@@ -23,7 +23,7 @@ from quorate.files.control_groups import is_thawed
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.hang_detector import HangDetector
-from quorate.node.sentinel.holdings_server import HoldingsServer
+from quorate.node.sentinel.holdings_server import HandlesServer
 from quorate.node.sentinel.process_rights import ProcessRights
 from quorate.node.sentinel.processes import HANG_LIMIT_S, HOST_PREFIX, SERVICE, Child, Children, ChildState
 from quorate.node.sentinel.processor_groups import NotDivided, divide_group
@@ -54,7 +54,7 @@ class NodeProcesses:
         options: Mapping[str, object],
         timings: Timings,
         selector: selectors.BaseSelector,
-        holdings_server: HoldingsServer,
+        handles_server: HandlesServer,
         guard: str,
         send: Callable[[channel.Processes], None],
     ) -> None:
@@ -63,7 +63,7 @@ class NodeProcesses:
         self._file_paths = file_paths
         self._has_console = bool(options.get("console_port", 7404))
         self._selector = selector
-        self._holdings_server = holdings_server
+        self._handles_server = handles_server
         self._guard = guard
         self._send = send
         self.hang_detector = HangDetector(timings.hang_limit_s)
@@ -116,7 +116,7 @@ class NodeProcesses:
         return (
             *python_module("quorate.resource_host", "--name", name),
             *("--socket", str(paths.hosts / f"{name}.sock"), "--lease", str(paths.lease_page)),
-            *("--holdings", str(paths.holdings_socket), "--guard", self._guard or "-"),
+            *("--holdings", str(paths.handles_socket), "--guard", self._guard or "-"),
             *("--secret-keys", str(paths.secret_keys)),
             *("--heartbeat-keys", str(paths.heartbeat_key)),
             *("--replicas", str(paths.replicas), "--start-notes", str(paths.start_notes)),
@@ -197,7 +197,7 @@ class NodeProcesses:
             with contextlib.suppress(FileNotFoundError):  # the host is just starting, so it has no resource yet
                 (directory / f"{host}.sock").rename(directory / f"{previous}.sock")
                 self.children.rename(child, f"{HOST_PREFIX}{previous}", self._host_argv(previous))
-                self._holdings_server.holdings.rename_host(host, previous)
+                self._handles_server.handles.rename_host(host, previous)
                 # Otherwise the next host of this name would kill the cgroup named in this file, with the previous host.
                 (directory / f"{host}.group").rename(directory / f"{previous}.group")
         self.run_host("shared", now)
@@ -228,7 +228,7 @@ class NodeProcesses:
             return True
         groups = self.children.groups
         is_frozen = groups is not None and not is_thawed(groups.resources)
-        return self._holdings_server.is_clear_of(name.removeprefix(HOST_PREFIX)) and not is_frozen
+        return self._handles_server.is_clear_of(name.removeprefix(HOST_PREFIX)) and not is_frozen
 
     def _reap(self, child: Child) -> None:
         self._selector.unregister(child.handle)
@@ -241,5 +241,5 @@ class NodeProcesses:
         if child.name == SERVICE:
             self.hang_detector.stop_watching()
         if child.name.startswith(HOST_PREFIX):
-            self._holdings_server.host_died(child.name.removeprefix(HOST_PREFIX))
+            self._handles_server.host_died(child.name.removeprefix(HOST_PREFIX))
         self.report()

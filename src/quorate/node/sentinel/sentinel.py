@@ -35,8 +35,8 @@ from quorate.node.sentinel.fabric_routes import FabricRoutes
 from quorate.node.sentinel.freezer import Freezer
 from quorate.node.sentinel.hand_over import EndOfNode, HandOver, Settings
 from quorate.node.sentinel.heartbeat_sockets import AddressAnnouncer, HeartbeatSockets
-from quorate.node.sentinel.holdings import Holdings, boot_id
-from quorate.node.sentinel.holdings_server import HoldingsServer
+from quorate.node.sentinel.holdings import HandleRegistry, boot_id
+from quorate.node.sentinel.holdings_server import HandlesServer
 from quorate.node.sentinel.known_cluster import KnownCluster
 from quorate.node.sentinel.loop import Output, Send, SentinelLoop
 from quorate.node.sentinel.next_program import CONTINUE, TRY, NextProgram, take_over, try_state
@@ -96,8 +96,8 @@ class Sentinel:
         boot = boot_id(file_paths.boot_id)
         self._selector = selectors.DefaultSelector()
         agents = AgentStop(file_paths)
-        self._holdings_server = HoldingsServer(
-            Holdings(file_paths.holdings, boot, agents),
+        self._handles_server = HandlesServer(
+            HandleRegistry(file_paths.handles, boot, agents),
             self._selector,
             lambda: self.loop.lease.goes_on(boot_time_s()),
             self._all_ended,
@@ -112,15 +112,15 @@ class Sentinel:
         )
         self._lease_page = LeaseWriter(file_paths.lease_page)
         if previous is None:
-            session, ended = int.from_bytes(os.urandom(7)) + 1, self._holdings_server.wait_for_leftovers()
+            session, ended = int.from_bytes(os.urandom(7)) + 1, self._handles_server.wait_for_leftovers()
             self._watchdog.take_over()
             self._lease_page.write(0, 0.0)
         else:
             session, ended = previous.loop.session, previous.loop.lease.ended
         self._address_guard = SentinelAddressGuard(
-            self._holdings_server.holdings, wanted=bool(options.get("address_guard", True))
+            self._handles_server.handles, wanted=bool(options.get("address_guard", True))
         )
-        self._drills = DrillRunner(self._holdings_server.holdings)
+        self._drills = DrillRunner(self._handles_server.handles)
         self.loop = SentinelLoop(
             self.node,
             known.timings,
@@ -162,7 +162,7 @@ class Sentinel:
             options,
             known.timings,
             self._selector,
-            self._holdings_server,
+            self._handles_server,
             self._address_guard.table,
             self._service_connection.send,
         )
@@ -170,7 +170,7 @@ class Sentinel:
         if (frozen_group := self._processes.divide()) is not None:
             self._freezer = Freezer(
                 frozen_group,
-                self._holdings_server.holdings,
+                self._handles_server.handles,
                 self._lease_page,
                 lambda groups: self.loop.settled(groups, boot_time_s()),
             )
@@ -199,7 +199,7 @@ class Sentinel:
     def start(self) -> None:
         """Open the sockets, and start the shared resource host and the daemon."""
         previous = self._previous
-        self._holdings_server.listen(self.file_paths.holdings_socket, previous.hosts if previous else ())
+        self._handles_server.listen(self.file_paths.handles_socket, previous.hosts if previous else ())
         reader, writer = socket.socketpair()
         writer.setblocking(False)
         signal.set_wakeup_fd(writer.fileno())
@@ -234,7 +234,7 @@ class Sentinel:
         loop, service, hosts = (
             self.loop.state(),
             self._service_connection.descriptor,
-            self._holdings_server.descriptors(),
+            self._handles_server.descriptors(),
         )
         if loop is None or service is None or hosts is None:
             return None
@@ -279,7 +279,7 @@ class Sentinel:
         if now >= min(due[1:]) or self._needs_check(now):
             self._checked_at = now
             self._check(now)
-        may_still_end = self._holdings_server.is_ending and bool(self._kill_at)
+        may_still_end = self._handles_server.is_ending and bool(self._kill_at)
         self.done = self._stopping and not self._processes.children.running() and not may_still_end
 
     def _needs_check(self, now: float) -> bool:
@@ -334,7 +334,7 @@ class Sentinel:
                     self._use_freezer(output)
                 case LeaseMoved(incarnation=incarnation, until=until, ending_s=ending_s):
                     self._lease_renewed = True
-                    self._holdings_server.holdings.begin_incarnation(incarnation)
+                    self._handles_server.handles.begin_incarnation(incarnation)
                     self._lease_page.write(
                         incarnation_hash(incarnation),
                         until,
@@ -485,7 +485,7 @@ class Sentinel:
         self._address_guard.revoke()
         if self._freezer is not None:
             self._freezer.kill_all()
-        self._holdings_server.end_all(incarnation, self._processes.children)
+        self._handles_server.end_all(incarnation, self._processes.children)
 
     def _all_ended(self, incarnation: str) -> None:
         self.loop.all_ended(incarnation, boot_time_s())
@@ -524,7 +524,7 @@ class Sentinel:
         self._watchdog.disarm_if_safe(safe=self.loop.lease.safe(boot_time_s()))
         self._address_guard.close()
         self._fabric.close()
-        for path in (self.file_paths.sentinel_socket, self.file_paths.holdings_socket):
+        for path in (self.file_paths.sentinel_socket, self.file_paths.handles_socket):
             path.unlink(missing_ok=True)
         if self._archive_suffix:
             try:

@@ -27,13 +27,13 @@ from quorate.adapters.kernel.interfaces import (
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.adapters.kernel.static_routes import StaticRoute
 from quorate.resource_host.facilities.address_table import AddressTable
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.outages import Outages
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, HoldRefused, NoInterface, ServiceAddress
-from quorate.wire.holdings import AddressHolding
+from quorate.wire.holdings import AddressHandle
 
 ANNOUNCE_INTERVAL_S: Final = 60.0
 """The interval between announcements. A neighbor may have learned a wrong MAC address without any sign here."""
@@ -62,7 +62,7 @@ class HostedAddresses(Addresses):
         self,
         resource_id: str,
         address_table: AddressTable,
-        holdings: HoldingsClient,
+        handles: HandlesClient,
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
         on_wait: Callable[[bool], None] = lambda _: None,
@@ -73,10 +73,10 @@ class HostedAddresses(Addresses):
         self._outages = outages or Outages()
         self._resource_id = resource_id
         self._address_table = address_table
-        self._holdings = holdings
+        self._handles = handles
         self._lease_is_valid = lease_is_valid
         self._log = log
-        self._registered: dict[ServiceAddress, AddressHolding] = {}
+        self._registered: dict[ServiceAddress, AddressHandle] = {}
         """Each handle has the interface's current index, which changes if the interface is recreated."""
         self._watches: dict[ServiceAddress, _Watch] = {}
         self._restorations: dict[ServiceAddress, asyncio.Task[None]] = {}
@@ -165,9 +165,9 @@ class HostedAddresses(Addresses):
     async def _protect(self, address: ServiceAddress, interface_index: int) -> None:
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
-        holding = AddressHolding(interface_index, address.address, address.prefix_length)
-        await self._holdings.register(self._resource_id, holding)
-        self._registered[address] = holding
+        handle = AddressHandle(interface_index, address.address, address.prefix_length)
+        await self._handles.register(self._resource_id, handle)
+        self._registered[address] = handle
         self._address_table.protect(address.address)
 
     def _add(self, address: ServiceAddress) -> None:
@@ -183,7 +183,7 @@ class HostedAddresses(Addresses):
     async def _release(self, address: ServiceAddress) -> None:
         if address in self._registered:  # otherwise, another resource may have the address
             self._address_table.remove(self._on_interface(address))
-            await self._holdings.release(self._resource_id, self._registered.pop(address))
+            await self._handles.release(self._resource_id, self._registered.pop(address))
 
     def _on_interface(self, address: ServiceAddress) -> InterfaceAddress:
         index = self._registered.get(address, address).interface_index

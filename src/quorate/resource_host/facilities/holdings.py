@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
-from quorate.wire.holdings import Answer, BadHoldingMessage, Holding, LineSplitter, Register, Release, encode
+from quorate.wire.holdings import Answer, BadHandleMessage, Holding, LineSplitter, Register, Release, encode
 
 ANSWER_LIMIT_S: Final = 0.5
 """The timeout for the sentinel's response, which normally takes a millisecond.
@@ -36,7 +36,7 @@ slice."""
 T = TypeVar("T")
 
 
-class HoldingsClient:
+class HandlesClient:
     """Registers and releases processes and addresses with the sentinel.
 
     If `path` is None, as in tests, every request is granted without a sentinel.
@@ -52,28 +52,28 @@ class HoldingsClient:
         self._held: dict[tuple[str, Holding], None] = {}
         self._connecting: asyncio.Task[asyncio.StreamWriter] | None = None
 
-    async def register(self, resource_id: str, holding: Holding) -> None:
+    async def register(self, resource_id: str, handle: Holding) -> None:
         """Register a process or address with the sentinel before it is started or added.
 
         Raises HoldRefused if the sentinel refuses the request, or does not respond in time.
         """
         if self._path is None:
             return
-        answer = await self._ask(Register(next(self._numbers), self._host, resource_id, holding))
+        answer = await self._ask(Register(next(self._numbers), self._host, resource_id, handle))
         if not answer.granted:
             raise HoldRefused(f"the sentinel refuses what the resource needs: {answer.detail}")
-        self._held[resource_id, holding] = None
+        self._held[resource_id, handle] = None
 
-    async def release(self, resource_id: str, holding: Holding) -> None:
+    async def release(self, resource_id: str, handle: Holding) -> None:
         """Notify the sentinel that a process or address no longer exists.
 
         If the sentinel does not respond, it finds out from the next connection, or from its own check.
         """
         if self._path is None:
             return
-        self._held.pop((resource_id, holding), None)
+        self._held.pop((resource_id, handle), None)
         with contextlib.suppress(HoldRefused):
-            await self._ask(Release(next(self._numbers), self._host, resource_id, holding))
+            await self._ask(Release(next(self._numbers), self._host, resource_id, handle))
 
     async def _ask(self, request: Register | Release) -> Answer:
         try:
@@ -100,13 +100,13 @@ class HoldingsClient:
         reader, writer = await asyncio.open_unix_connection(self._path)
         self._writer = writer
         self._reading = start_task(self._read(reader, writer), "answers of the sentinel")
-        for resource_id, holding in self._held:
-            writer.write(encode(Register(next(self._numbers), self._host, resource_id, holding)))
+        for resource_id, handle in self._held:
+            writer.write(encode(Register(next(self._numbers), self._host, resource_id, handle)))
         return writer
 
     async def _read(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         splitter = LineSplitter()
-        with contextlib.suppress(OSError, BadHoldingMessage):
+        with contextlib.suppress(OSError, BadHandleMessage):
             while data := await reader.read(ANSWERS_BYTES):
                 for message in splitter.feed(data):
                     waiting = self._waiting.get(message.request_id)

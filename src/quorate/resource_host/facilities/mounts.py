@@ -31,7 +31,7 @@ from quorate.files.unmounting import unmount_all, with_inner_mounts
 from quorate.model.base import encode
 from quorate.resource_host.facilities.device_names import find_device
 from quorate.resource_host.facilities.disk_watch import DiskWatch
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.stored_values import refusal_words
 from quorate.resource_host.outages import Outages
 from quorate.runtime.child_programs import ChildProgram
@@ -41,7 +41,7 @@ from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed, Mounts
-from quorate.wire.holdings import FileSystemHolding, NetworkFileSystemHolding, ReplicatedDiskHolding
+from quorate.wire.holdings import FileSystemHandle, NetworkFileSystemHandle, ReplicatedDiskHandle
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
 
 PROGRAM_TIMEOUT_S: Final = 86_400.0
@@ -66,7 +66,7 @@ class HostedMounts(Mounts):
     def __init__(
         self,
         resource_id: str,
-        holdings: HoldingsClient,
+        handles: HandlesClient,
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
         ask: Callable[[ProgramRequest], Awaitable[ProgramAnswer]],
@@ -78,10 +78,10 @@ class HostedMounts(Mounts):
         self._watch: DiskWatch | None = None
         self._ask = ask
         self._resource_id = resource_id
-        self._holdings = holdings
+        self._handles = handles
         self._lease_is_valid = lease_is_valid
         self._log = log
-        self._held: dict[str, FileSystemHolding | NetworkFileSystemHolding] = {}
+        self._held: dict[str, FileSystemHandle | NetworkFileSystemHandle] = {}
         self._replicated_disks: set[int] = set()
         self._points: dict[str, Path] = {}
         """The resolved path (without symlinks) of each configured mount point."""
@@ -108,9 +108,9 @@ class HostedMounts(Mounts):
         # Unmounting a file system that is left from an earlier lease writes its stale superblock. So unmount it before
         # this node takes over the last owner's reservation, while the disk still rejects that write.
         for device in devices:
-            path, holding, mounts = _look_at(device)
+            path, handle, mounts = _look_at(device)
             if mounts and all(map(file_systems.was_shut_down, mounts)):
-                await self._remove_mounts(path, holding)
+                await self._remove_mounts(path, handle)
 
     @override
     async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
@@ -151,7 +151,7 @@ class HostedMounts(Mounts):
 
     @override
     async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
-        path, holding, mounts = _look_at(device)
+        path, handle, mounts = _look_at(device)
         own = Path(await in_thread(os.path.realpath, point))  # only for comparison: a user can change it
         places = {mount.point for mount in mounts if not file_systems.was_shut_down(mount)}
         if places and (own not in places or Path("/") in places):
@@ -160,7 +160,7 @@ class HostedMounts(Mounts):
                 "unmount it, and remove it from /etc/fstab"
             )
         if mounts:
-            await self._remove_mounts(path, holding)
+            await self._remove_mounts(path, handle)
         self._require_lease()
         try:
             directory, place, is_guarded = await in_thread(_open_mount_point, point)
@@ -170,8 +170,8 @@ class HostedMounts(Mounts):
         with _closing(directory), _credentials(password) as files:
             options = ",".join((_with_safe_options(options), *(f"credentials=/proc/self/fd/{file}" for file in files)))
             words = ("-t", file_system, "-o", options, path)
-            await self._hold(path, holding)
-            if isinstance(holding, FileSystemHolding):
+            await self._hold(path, handle)
+            if isinstance(handle, FileSystemHandle):
                 with contextlib.suppress(OSError):  # mount will report what is wrong with the device
                     await in_thread(file_systems.drop_cache, path)
                 if refusal := await _mount_on(directory, *words):
@@ -228,7 +228,7 @@ class HostedMounts(Mounts):
     @override
     async def hold_replicated_disk(self, minor: int) -> None:
         self._require_lease()
-        await self._holdings.register(self._resource_id, ReplicatedDiskHolding(minor))
+        await self._handles.register(self._resource_id, ReplicatedDiskHandle(minor))
         self._replicated_disks.add(minor)
 
     @override
@@ -240,7 +240,7 @@ class HostedMounts(Mounts):
         await self._end_watch()
         if minor in self._replicated_disks:
             self._replicated_disks.remove(minor)
-            await self._holdings.release(self._resource_id, ReplicatedDiskHolding(minor))
+            await self._handles.release(self._resource_id, ReplicatedDiskHandle(minor))
 
     async def end_all(self) -> None:
         """Forcibly unmount all of the resource's file systems, and take its DRBD devices down. Raises OSError."""
@@ -256,20 +256,20 @@ class HostedMounts(Mounts):
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
 
-    async def _hold(self, path: str, holding: FileSystemHolding | NetworkFileSystemHolding) -> None:
-        await self._holdings.register(self._resource_id, holding)
-        self._held[path] = holding
+    async def _hold(self, path: str, handle: FileSystemHandle | NetworkFileSystemHandle) -> None:
+        await self._handles.register(self._resource_id, handle)
+        self._held[path] = handle
 
-    async def _remove_mounts(self, path: str, holding: FileSystemHolding | NetworkFileSystemHolding) -> None:
+    async def _remove_mounts(self, path: str, handle: FileSystemHandle | NetworkFileSystemHandle) -> None:
         self._require_lease()  # an unmount writes too
-        await self._hold(path, holding)
+        await self._hold(path, handle)
         await self.release(path, 0)
 
     def _mounts(self, path: str) -> list[Mount]:
         """Return the mounts of one of this resource's file systems, even if its device has disappeared."""
-        holding = self._held[path]
-        if isinstance(holding, FileSystemHolding):
-            return mounts_of_device(path, holding.number)
+        handle = self._held[path]
+        if isinstance(handle, FileSystemHandle):
+            return mounts_of_device(path, handle.number)
         return mounts_of_source(path)
 
     async def _unmount(self, path: str) -> bool:
@@ -310,8 +310,8 @@ class HostedMounts(Mounts):
 
         Unprivileged processes that keep the mount in their own namespace get SIGTERM, and are killed after `grace_s`.
         """
-        now_s, holding = asyncio.get_running_loop().time, self._held[path]
-        number = holding.number if isinstance(holding, FileSystemHolding) else 0
+        now_s, handle = asyncio.get_running_loop().time, self._held[path]
+        number = handle.number if isinstance(handle, FileSystemHandle) else 0
         deadline_s, kill_at_s, kills_left = now_s() + RELEASE_TIMEOUT_S, None, KILL_ROUNDS
         try:
             while not await in_thread(file_systems.is_released, path):
@@ -336,16 +336,16 @@ class HostedMounts(Mounts):
 
     async def _forget(self, path: str) -> None:
         await self._end_watch()
-        holding = self._held.pop(path, None)
-        if holding is not None:
-            await self._holdings.release(self._resource_id, holding)
+        handle = self._held.pop(path, None)
+        if handle is not None:
+            await self._handles.release(self._resource_id, handle)
 
 
-def _look_at(device: str) -> tuple[str, FileSystemHolding | NetworkFileSystemHolding, list[Mount]]:
+def _look_at(device: str) -> tuple[str, FileSystemHandle | NetworkFileSystemHandle, list[Mount]]:
     """Return a device's kernel path, its handle for the sentinel, and its mounts. Raises DeviceMissing."""
     path = file_systems.real_path(device)
     try:
-        return path, _holding(path), file_systems.mounts_of(path)
+        return path, _handle(path), file_systems.mounts_of(path)
     except OSError as problem:
         raise DeviceMissing(f"this node cannot use {device}: {problem}") from problem
 
@@ -398,10 +398,10 @@ def _with_safe_options(options: str) -> str:
     return ",".join((*(f"no{right}" for right in ("suid", "dev") if right not in given), *given))
 
 
-def _holding(path: str) -> FileSystemHolding | NetworkFileSystemHolding:
+def _handle(path: str) -> FileSystemHandle | NetworkFileSystemHandle:
     if is_network_source(path):
-        return NetworkFileSystemHolding(path)
-    return FileSystemHolding(path, file_systems.device_number(path))
+        return NetworkFileSystemHandle(path)
+    return FileSystemHandle(path, file_systems.device_number(path))
 
 
 def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:

@@ -22,7 +22,7 @@ from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
 from quorate.adapters.program_groups import Limits, LimitsUnavailable, ProgramGroup, first_controllers
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.sandbox_place import parent_of_sandboxes
 from quorate.runtime.overriding import override
@@ -40,7 +40,7 @@ from quorate.sdk.facilities import (
     RunningProgram,
     Sandbox,
 )
-from quorate.wire.holdings import CgroupHandle, Holding, ProcessHolding
+from quorate.wire.holdings import CgroupHandle, Holding, ProcessHandle
 
 
 class HostedProgram(RunningProgram):
@@ -153,7 +153,7 @@ class HostedProcesses(Processes):
         self,
         resource_id: str,
         launcher: Launcher,
-        holdings: HoldingsClient,
+        handles: HandlesClient,
         lease_is_valid: Callable[[], bool],
         extra_environment: Callable[[], dict[str, str]],
         log: Callable[[str], None],
@@ -164,7 +164,7 @@ class HostedProcesses(Processes):
         self._cluster_socket = cluster_socket
         self._resource_id = resource_id
         self._launcher = launcher
-        self._holdings = holdings
+        self._handles = handles
         self._lease_is_valid = lease_is_valid
         self._extra_environment = extra_environment
         self._log = log
@@ -176,7 +176,7 @@ class HostedProcesses(Processes):
     async def start(self, program: Program, on_end: Callable[[ProgramEnd], None]) -> RunningProgram:
         self._check_lease()
         limits = self._limited.limits_of(program)
-        registration = _Registration(self._resource_id, self._holdings, self._check_lease)
+        registration = _Registration(self._resource_id, self._handles, self._check_lease)
         try:
             launch = self._launch(program, limits.procs_files)
             process = await self._launcher.launch(launch, registration.register, self._log)
@@ -200,7 +200,7 @@ class HostedProcesses(Processes):
     @override
     async def open_sandbox(self, on_empty: Callable[[], None], *, sees_machine: bool = False) -> Sandbox:
         self._check_lease()
-        registration = _Registration(self._resource_id, self._holdings, self._check_lease)
+        registration = _Registration(self._resource_id, self._handles, self._check_lease)
         try:
             if sees_machine and (parent := await parent_of_sandboxes()) is not None:
                 opened = await self._launcher.open_machine_sandbox(parent, registration.register_cgroup)
@@ -224,7 +224,7 @@ class HostedProcesses(Processes):
 
     @override
     async def hold(self, pid: int, on_end: Callable[[], None]) -> HeldProcess:
-        registration = _Registration(self._resource_id, self._holdings, self._check_lease)
+        registration = _Registration(self._resource_id, self._handles, self._check_lease)
 
         def ended() -> None:
             self._running.discard(process)
@@ -313,29 +313,29 @@ class HostedProcesses(Processes):
 class _Registration:
     """The registration of one sandbox with the sentinel."""
 
-    def __init__(self, resource_id: str, holdings: HoldingsClient, check_lease: Callable[[], None]) -> None:
+    def __init__(self, resource_id: str, handles: HandlesClient, check_lease: Callable[[], None]) -> None:
         self._resource_id = resource_id
-        self._holdings = holdings
+        self._handles = handles
         self._check_lease = check_lease
-        self._holding: Holding | None = None
+        self._handle: Holding | None = None
 
     async def register(self, pid: int, start_time_ticks: int) -> None:
         """Register the sandbox's init process. Raises HoldRefused."""
-        await self._register(ProcessHolding(pid, start_time_ticks))
+        await self._register(ProcessHandle(pid, start_time_ticks))
 
     async def register_cgroup(self, directory: Path) -> None:
         """Register the cgroup of a sandbox that shares the host's PID namespace. Raises HoldRefused."""
         await self._register(CgroupHandle(str(directory)))
 
-    async def _register(self, holding: Holding) -> None:
-        self._holding = holding
-        await self._holdings.register(self._resource_id, holding)
+    async def _register(self, handle: Holding) -> None:
+        self._handle = handle
+        await self._handles.register(self._resource_id, handle)
         self._check_lease()  # it may have expired in the meantime
 
     async def release(self) -> None:
         """Unregister the sandbox after it has been destroyed."""
-        if self._holding is not None:
-            await self._holdings.release(self._resource_id, self._holding)
+        if self._handle is not None:
+            await self._handles.release(self._resource_id, self._handle)
 
 
 def _program_end(end: Exit, limits: ProgramLimits) -> ProgramEnd:

@@ -26,14 +26,14 @@ from quorate.adapters.systemd import SystemdFailed, UnitStatus
 from quorate.files.control_groups import cgroup_directory, freeze, processes_in
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
 from quorate.model.resources.unit_forms import UnitForm
-from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.unit_stop import stop_completely
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.units import UnitFailed, UnitMissing, Units
-from quorate.wire.holdings import UnitHolding
+from quorate.wire.holdings import UnitHandle
 
 SETTLING_CHECK_S: Final = 0.005
 """The initial delay before systemd is queried after a process of a unit has exited. It grows up to `SETTLING_S`,
@@ -48,11 +48,11 @@ JOURNAL_TIMEOUT_S: Final = 1.0
 class HostedUnits(Units):
     """Runs the systemd units of one resource."""
 
-    def __init__(self, resource_id: str, holdings: HoldingsClient, lease_is_valid: Callable[[], bool]) -> None:
+    def __init__(self, resource_id: str, handles: HandlesClient, lease_is_valid: Callable[[], bool]) -> None:
         self._resource_id = resource_id
-        self._holdings = holdings
+        self._handles = handles
         self._lease_is_valid = lease_is_valid
-        self._held: dict[str, UnitHolding] = {}
+        self._held: dict[str, UnitHandle] = {}
         self._members: dict[str, tuple[str, ...]] = {}
         """For each started unit, the units that must stop with it, in order."""
         self._watches: dict[str, asyncio.Task[None]] = {}
@@ -83,9 +83,9 @@ class HostedUnits(Units):
             raise UnitMissing(f"{unit} {form.fault or form.refusal}")
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
-        holding = UnitHolding(unit, status.cgroup)
-        await self._holdings.register(self._resource_id, holding)
-        self._held[unit], self._members[unit] = holding, form.members
+        handle = UnitHandle(unit, status.cgroup)
+        await self._handles.register(self._resource_id, handle)
+        self._held[unit], self._members[unit] = handle, form.members
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired in the meantime")
         began_s = time.time()  # noqa: TID251 - the journal has wall times
@@ -102,7 +102,7 @@ class HostedUnits(Units):
             why = _ending(status) if status.result != "success" else str(problem)
             raise UnitFailed(f"systemd cannot start {unit}: {why}{await _last_words(unit, began_s)}") from problem
         status = await self._status(unit)
-        if not status.runs or status.cgroup != holding.control_group:
+        if not status.runs or status.cgroup != handle.control_group:
             await self.kill(unit)
             raise UnitFailed(_why_not_active(unit, status))
         if not form.needs_stop and _has_left(status):
@@ -112,16 +112,16 @@ class HostedUnits(Units):
                 "set User= in the unit instead"
             )
         if not form.needs_stop and not status.has_watchdog:
-            await self._allow_freezing(holding)
+            await self._allow_freezing(handle)
         self._watches[unit] = start_task(self._watch(unit, status, on_end), f"watch {unit}")
 
-    async def _allow_freezing(self, holding: UnitHolding) -> None:
+    async def _allow_freezing(self, handle: UnitHandle) -> None:
         """Allow the sentinel to freeze a started unit. Until then, systemd's start timeout would keep running."""
-        started = replace(holding, may_freeze=True)
-        await self._holdings.register(self._resource_id, started)
-        if self._held.get(holding.unit) is holding:
-            self._held[holding.unit], started = started, holding
-        await self._holdings.release(self._resource_id, started)
+        started = replace(handle, may_freeze=True)
+        await self._handles.register(self._resource_id, started)
+        if self._held.get(handle.unit) is handle:
+            self._held[handle.unit], started = started, handle
+        await self._handles.release(self._resource_id, started)
 
     @override
     async def stop(self, unit: str) -> None:
@@ -146,12 +146,12 @@ class HostedUnits(Units):
         except SystemdFailed as problem:
             raise UnitFailed(str(problem)) from problem
         forbid_start(unit)
-        holding = self._held.get(unit)
-        cgroup = holding.control_group if holding is not None else (await self._status(unit)).cgroup
+        handle = self._held.get(unit)
+        cgroup = handle.control_group if handle is not None else (await self._status(unit)).cgroup
         await systemd.kill_unit(cgroup)
-        if holding is not None and self._held.get(unit) is holding:  # another call may have stopped it meanwhile
+        if handle is not None and self._held.get(unit) is handle:  # another call may have stopped it meanwhile
             del self._held[unit], self._members[unit]
-            await self._holdings.release(self._resource_id, holding)
+            await self._handles.release(self._resource_id, handle)
 
     async def end_all(self) -> None:
         """Kill every unit of the resource. Raises OSError."""
